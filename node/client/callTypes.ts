@@ -5,19 +5,19 @@
  * For each route, a service's `asked` gives the types of request and result.
  */
 
-import type { Given } from "./request.ts";
+import type { CallInput } from "./request.ts";
 
 /** Any service created by the framework's `service()`. */
 export type Declared = { readonly asked?: unknown };
 
-/** Without a service's declarations any route can be called. Its answer is `unknown`. */
+/** Without a service's declarations any route can be called. Its result is `unknown`. */
 type Undeclared = { readonly [Route in `${string} /${string}`]: unknown };
 
 export type CallsOf<Of extends Declared> = unknown extends Of["asked"]
   ? Undeclared
   : NonNullable<Of["asked"]>;
 export type RoutesOf<Of extends Declared> = keyof CallsOf<Of> & string;
-export type WatchedOf<Of extends Declared> = {
+export type WatchRoutes<Of extends Declared> = {
   [Route in RoutesOf<Of>]: CallsOf<Of>[Route] extends infer Call
     ? unknown extends Call
       ? Route
@@ -44,33 +44,33 @@ type Json<Value> = Value extends { toJSON(): infer Written }
     : Value;
 
 /** The arguments of a call, from its route and schemas. They are required only if these require them. */
-export type SentWith<Call> = unknown extends Call
-  ? Pick<Given, "params" | "query" | "body">
+export type CallArguments<Call> = unknown extends Call
+  ? Pick<CallInput, "params" | "query" | "body">
   : Call extends {
         readonly params: infer Params;
         readonly query: infer Query;
         readonly body: infer Body;
       }
-    ? Part<"params", Params, object> & Part<"query", Texts<Query>, object> & Part<"body", Body>
+    ? Part<"params", Params, object> & Part<"query", QueryInput<Query>, object> & Part<"body", Body>
     : never;
 
 /** A call without the fields that the client adds when it signs. A body that has no others may be left out. */
 export type Unsigned<Call> = Call extends { readonly body: infer Body }
-  ? Omit<Call, "body"> & { readonly body: Rest<Omit<Body, "by" | "nonce" | "signature">> }
+  ? Omit<Call, "body"> & { readonly body: RemainingBody<Omit<Body, "by" | "nonce" | "signature">> }
   : Call;
 
-type Rest<Body> = object extends Body ? Body | undefined : Body;
+type RemainingBody<Body> = object extends Body ? Body | undefined : Body;
 
 /** @param Least the value that is sent when the argument is left out */
-type Part<Name extends string, Given, Least = undefined> = [Given] extends [undefined]
+type Part<Name extends string, Given, Default = undefined> = [Given] extends [undefined]
   ? unknown
-  : [keyof Given, Least] extends [never, object]
+  : [keyof Given, Default] extends [never, object]
     ? unknown
-    : [Least] extends [Given]
+    : [Default] extends [Given]
       ? { readonly [Key in Name]?: Given }
       : { readonly [Key in Name]: Given };
 
 /** A URL's query is text. Where a schema converts it to a number, a number may be given directly. */
-type Texts<Query> = Query extends object
+type QueryInput<Query> = Query extends object
   ? { [Name in keyof Query]: unknown extends Query[Name] ? string | number | boolean : Query[Name] }
   : Query;

@@ -1,14 +1,14 @@
 /** Learns the cluster's members from any of them, in the background: no call waits for it. */
-import { limited } from "./limit.ts";
+import { createTimeout } from "./limit.ts";
 import type { Members } from "./members.ts";
 
 /** Asks `member` for the others, if that is due. */
 export type Discover = (member: string) => void;
 
-const everyMs = 60_000;
-const answerMs = 5_000;
+const discoveryIntervalMs = 60_000;
+const requestTimeoutMs = 5_000;
 
-type Row = { readonly endpoint: string; readonly role: string | null };
+type MemberRow = { readonly endpoint: string; readonly role: string | null };
 
 export function createDiscovery(
   { members, fetch }: { readonly members: Members; readonly fetch: typeof globalThis.fetch },
@@ -16,15 +16,15 @@ export function createDiscovery(
 ): Discover {
   let dueMs = Number.NEGATIVE_INFINITY;
 
-  async function learn(member: string): Promise<void> {
-    const limit = limited(answerMs, undefined);
+  async function fetchMembers(member: string): Promise<void> {
+    const limit = createTimeout(requestTimeoutMs, undefined);
     try {
       const response = await fetch(`${member}/members`, { signal: limit.signal });
       const rows: unknown = await response.json();
       if (!response.ok || !Array.isArray(rows)) throw new Error(`${member} names no members`);
       // Pending members do not serve clients yet.
-      const serving = (rows as Row[]).filter(({ role }) => role !== "pending");
-      // A member that has just started knows nobody yet. The others must not be forgotten for that.
+      const serving = (rows as MemberRow[]).filter(({ role }) => role !== "pending");
+      // A member that has just started knows no other members yet. Keep the known list in that case.
       if (serving.length === 0) throw new Error(`${member} names no members`);
       members.learn(serving.map(({ endpoint }) => endpoint));
     } catch {
@@ -37,7 +37,7 @@ export function createDiscovery(
 
   return (member) => {
     if (nowMs() < dueMs) return;
-    dueMs = nowMs() + everyMs;
-    void learn(member);
+    dueMs = nowMs() + discoveryIntervalMs;
+    void fetchMembers(member);
   };
 }

@@ -6,11 +6,11 @@ export type Outcome = "definite" | "indefinite";
 /** A problem document (RFC 9457), with any fields that a service adds. */
 export type Problem = {
   readonly status: number;
-  /** For programs, such as "flag.unknown". */
+  /** Machine-readable, such as "flag.unknown". */
   readonly code: string;
   readonly title: string;
   readonly outcome: Outcome;
-  /** For people. */
+  /** Human-readable. */
   readonly detail?: string;
   readonly [more: string]: unknown;
 };
@@ -18,7 +18,7 @@ export type Problem = {
 export class CallError extends Error {
   override readonly name: string = "CallError";
   readonly outcome: Outcome;
-  /** The key of a command. A new call with the same key gets the first call's answer, if there was one. */
+  /** The key of a command. A new call with the same key gets the first call's response, if there was one. */
   readonly idempotencyKey: string | null;
 
   constructor(
@@ -59,10 +59,10 @@ export class UnansweredError extends CallError {
 /** Nothing was sent, and another try at this member would fail too. The call ends once that holds for all members. */
 export class DoNotRetryError extends Error {}
 
-/** The error of a member that should only pass a call on. */
+/** An error of the member that relays an oblivious call. */
 export class RelayError extends Error {
   readonly outcome: Outcome;
-  /** How long not to ask this member, if it said so. */
+  /** How long to avoid this member, from its `Retry-After` header. */
   readonly restMs: number | undefined;
 
   constructor(message: string, { outcome, restMs }: Pick<RelayError, "outcome" | "restMs">) {
@@ -73,8 +73,8 @@ export class RelayError extends Error {
 }
 
 /** Includes the cause's message: only there does Node.js's `fetch` say what failed. */
-export function reasonOf(error: unknown): string {
+export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  const below = error.cause instanceof Error ? error.cause.message : "";
-  return below === "" ? error.message : `${error.message}: ${below}`;
+  const causeMessage = error.cause instanceof Error ? error.cause.message : "";
+  return causeMessage === "" ? error.message : `${error.message}: ${causeMessage}`;
 }

@@ -6,22 +6,22 @@
 
 import type { Domain } from "../src/services/typedCall.ts";
 import type {
+  CallArguments,
   CallsOf,
   Declared,
   ResultOf,
   RoutesOf,
   RowOf,
-  SentWith,
   Unsigned,
-  WatchedOf,
+  WatchRoutes,
 } from "./callTypes.ts";
 import { createDiscovery } from "./discovery.ts";
 import type { KeyCheck } from "./keys.ts";
 import { createMembers } from "./members.ts";
-import { sendSealed } from "./oblivious.ts";
-import { type Given, requestFor, type Terms } from "./request.ts";
-import { type Account, signing } from "./signed.ts";
-import { ask, type Connection } from "./tries.ts";
+import { createObliviousSender } from "./oblivious.ts";
+import { buildRequest, type CallInput, type CallOptions } from "./request.ts";
+import { type Account, withSignatures } from "./signed.ts";
+import { type Connection, callWithRetries } from "./tries.ts";
 import { type Change, watch } from "./watch.ts";
 
 export type ClientOptions = {
@@ -45,7 +45,7 @@ export type ClientOptions = {
 export type Cluster = {
   /**
    * Typed by the service's declarations: `service<typeof flags>()`, for which `import type` is enough. Without a type,
-   * it takes every route and answers `unknown`.
+   * it takes every route and returns `unknown`.
    */
   service<Of extends Declared>(): ServiceClient<Of>;
   /**
@@ -55,9 +55,9 @@ export type Cluster = {
    */
   signedBy<Of extends Declared>(account: Account, domain: Domain): SignedClient<Of>;
   /** Proves an entry of the log, once the members have signed for it. `client/verify` checks the proof. */
-  receipt(index: number, terms?: Terms): Promise<string>;
+  receipt(index: number, terms?: CallOptions): Promise<string>;
   /** Proves what a key of the store holds, or that it holds nothing. */
-  proof(key: string, terms?: Terms): Promise<string>;
+  proof(key: string, terms?: CallOptions): Promise<string>;
 };
 
 export type ServiceClient<Of extends Declared> = {
@@ -67,12 +67,12 @@ export type ServiceClient<Of extends Declared> = {
    */
   call<Route extends RoutesOf<Of>>(
     route: Route,
-    ...given: Needed<SentWith<CallsOf<Of>[Route]> & TermsOf<Route>>
+    ...args: OptionalIfEmpty<CallArguments<CallsOf<Of>[Route]> & RouteOptions<Route>>
   ): Promise<ResultOf<CallsOf<Of>[Route]>>;
   /** Yields the whole table, and then each of its changes once and in order, whichever member serves it. */
-  watch<Route extends WatchedOf<Of>>(
+  watch<Route extends WatchRoutes<Of>>(
     route: Route,
-    ...given: Needed<SentWith<CallsOf<Of>[Route]> & Terms>
+    ...args: OptionalIfEmpty<CallArguments<CallsOf<Of>[Route]> & CallOptions>
   ): AsyncGenerator<Change<RowOf<CallsOf<Of>[Route]>>, void, undefined>;
 };
 
@@ -80,14 +80,14 @@ export type SignedClient<Of extends Declared> = {
   /** @throws as `ServiceClient`'s; or the account's error */
   call<Route extends RoutesOf<Of>>(
     route: Route,
-    ...given: Needed<SentWith<Unsigned<CallsOf<Of>[Route]>> & Terms>
+    ...args: OptionalIfEmpty<CallArguments<Unsigned<CallsOf<Of>[Route]>> & CallOptions>
   ): Promise<ResultOf<CallsOf<Of>[Route]>>;
 };
 
 /** The argument is optional if none of its fields is required. */
-type Needed<Given> = Partial<Given> extends Given ? [given?: Given] : [given: Given];
+type OptionalIfEmpty<Given> = Partial<Given> extends Given ? [given?: Given] : [given: Given];
 
-type TermsOf<Route extends string> = Terms &
+type RouteOptions<Route extends string> = CallOptions &
   (Route extends `GET ${string}`
     ? { readonly consistency?: "linearizable" | "local" | "uncommitted" }
     : {
@@ -103,41 +103,41 @@ export function createClient(options: ClientOptions): Cluster {
   const { token, oblivious = false, timeoutMs = 30_000 } = options;
   const { fetch = (...args) => globalThis.fetch(...args) } = options;
   const nowMs = () => performance.now();
-  const tokenNow = typeof token === "function" ? token : () => token;
+  const getToken = typeof token === "function" ? token : () => token;
   const check = typeof oblivious === "object" ? oblivious.check : null;
-  // A member's answer may name its own host as another member, and no host may confirm its own keys.
+  // A member's response may name its own host as another member, and no host may confirm its own keys.
   const members = createMembers(options.members, nowMs, {
     isClosed: oblivious !== false && check === null,
     isByChance: oblivious !== false,
   });
   const discover = createDiscovery({ members, fetch }, nowMs);
   const send = oblivious
-    ? sendSealed({ members, fetch, check }, nowMs)
+    ? createObliviousSender({ members, fetch, check }, nowMs)
     : (member: string, path: string, init: RequestInit) => fetch(`${member}${path}`, init);
-  const connection: Connection = { members, discover, send, token: tokenNow, timeoutMs };
+  const connection: Connection = { members, discover, send, token: getToken, timeoutMs };
   const service = {
-    call: async (route: string, given: Given = {}) =>
-      ask(connection, requestFor(route, given), given, resultIn),
-    watch(route: string, given: Given = {}) {
+    call: async (route: string, args: CallInput = {}) =>
+      callWithRetries(connection, buildRequest(route, args), args, parseResult),
+    watch(route: string, args: CallInput = {}) {
       if (oblivious) throw new TypeError("watch: expected a client that is not oblivious");
-      return watch(connection, requestFor(route, given), given);
+      return watch(connection, buildRequest(route, args), args);
     },
   };
-  const text = async (route: string, given: Given) =>
-    ask(connection, requestFor(route, given), given, (response) => response.text());
+  const fetchText = async (route: string, args: CallInput) =>
+    callWithRetries(connection, buildRequest(route, args), args, (response) => response.text());
   return {
     service: <Of extends Declared>() => service as unknown as ServiceClient<Of>,
     signedBy<Of extends Declared>(account: Account, domain: Domain) {
-      const call = signing(service.call, account, domain);
+      const call = withSignatures(service.call, account, domain);
       return { call } as unknown as SignedClient<Of>;
     },
     receipt: (index, terms) =>
-      text("GET /receipts/:index", { ...terms, params: { index: String(index) } }),
-    proof: (key, terms) => text("GET /proof", { ...terms, query: { key } }),
+      fetchText("GET /receipts/:index", { ...terms, params: { index: String(index) } }),
+    proof: (key, terms) => fetchText("GET /proof", { ...terms, query: { key } }),
   };
 }
 
-async function resultIn(response: Response): Promise<unknown> {
+async function parseResult(response: Response): Promise<unknown> {
   return response.status === 204 ? undefined : response.json();
 }
 

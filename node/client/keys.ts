@@ -5,10 +5,10 @@
  * connection to it. The caller chose these members.
  */
 import type { KeyStatement } from "../src/services/privacy/keyStatement.ts";
-import { DoNotRetryError, type Problem, RelayError, reasonOf } from "./errors.ts";
-import { heeding, limited } from "./limit.ts";
+import { DoNotRetryError, describeError, type Problem, RelayError } from "./errors.ts";
+import { createTimeout, runUntilAborted } from "./limit.ts";
 import type { Members } from "./members.ts";
-import { problemIn, restMsIn } from "./problem.ts";
+import { parseRetryAfterMs, readProblem } from "./problem.ts";
 
 /**
  * @param relay the URL to which the request would go
@@ -17,15 +17,15 @@ import { problemIn, restMsIn } from "./problem.ts";
  */
 export type KeyCheck = (key: KeyStatement, relay: string) => void | Promise<void>;
 
-export type Asking = {
+export type KeyDependencies = {
   readonly members: Members;
   readonly fetch: typeof fetch;
   /** If null, a key is trusted when two members report the same, and `members` contains only the caller's own. */
   readonly check: KeyCheck | null;
 };
 
-export type TrueKeys = {
-  /** The key of a member that can answer calls passed on by `relay`. @throws by its promise: RelayError, DoNotRetryError */
+export type TrustedKeys = {
+  /** The key of a member that can answer calls passed on by `relay`. Rejects with RelayError, DoNotRetryError */
   for(relay: string, signal: AbortSignal): Promise<KeyStatement>;
   /** The key is no longer in use. If `relay` reported it, that relay is asked again. */
   forget(key: KeyStatement, relay: string): void;
@@ -34,58 +34,60 @@ export type TrueKeys = {
 };
 
 /** One member's report of all keys. `relay` is its own wallet. */
-type Said = { readonly relay: string; readonly keys: readonly KeyStatement[] };
-type Known = { readonly untilMs: number; readonly keys: readonly KeyStatement[] };
+type KeyReport = { readonly relay: string; readonly keys: readonly KeyStatement[] };
+type CachedKeys = { readonly untilMs: number; readonly keys: readonly KeyStatement[] };
 
 /** Members accept an old key for an hour after they have a new one. */
-const knownMs = 1_800_000;
+const cacheTtlMs = 1_800_000;
 /** Longer than a try, so that the next try can use the result. */
-const learnMs = 15_000;
+const refreshTimeoutMs = 15_000;
 /** Members wait up to 3 s for each other's keys. */
-const askMs = 4_000;
+const requestTimeoutMs = 4_000;
 const avoidedMs = 60_000;
 
-export function createTrueKeys(asking: Asking, nowMs: () => number): TrueKeys {
-  const knownAt = new Map<string, Known>();
+export function createTrustedKeys(dependencies: KeyDependencies, nowMs: () => number): TrustedKeys {
+  const cacheByRelay = new Map<string, CachedKeys>();
   /** Checking keys takes a second, so calls that start together share it. */
-  const learningAt = new Map<string, Promise<Known>>();
+  const refreshByRelay = new Map<string, Promise<CachedKeys>>();
   /** Until when each member is avoided, by its wallet. */
   const avoided = new Map<string, number>();
-  const isWelcome = ({ member }: KeyStatement): boolean => nowMs() >= (avoided.get(member) ?? 0);
+  const isUsable = ({ member }: KeyStatement): boolean => nowMs() >= (avoided.get(member) ?? 0);
 
-  async function learn(relay: string): Promise<Known> {
-    const limit = limited(learnMs, undefined);
+  async function refresh(relay: string): Promise<CachedKeys> {
+    const limit = createTimeout(refreshTimeoutMs, undefined);
     try {
-      const keys = await heeding(limit.signal, () => trueKeys(asking, relay, limit.signal));
-      const known = { untilMs: nowMs() + knownMs, keys };
-      knownAt.set(relay, known);
+      const keys = await runUntilAborted(limit.signal, () =>
+        fetchTrustedKeys(dependencies, relay, limit.signal),
+      );
+      const known = { untilMs: nowMs() + cacheTtlMs, keys };
+      cacheByRelay.set(relay, known);
       return known;
     } finally {
       limit.clear();
-      learningAt.delete(relay);
+      refreshByRelay.delete(relay);
     }
   }
 
-  function learned(relay: string): Promise<Known> {
-    const learning = learningAt.get(relay) ?? learn(relay);
-    learningAt.set(relay, learning);
-    return learning;
+  function refreshOnce(relay: string): Promise<CachedKeys> {
+    const pending = refreshByRelay.get(relay) ?? refresh(relay);
+    refreshByRelay.set(relay, pending);
+    return pending;
   }
 
   return {
     async for(relay, signal) {
-      const known = knownAt.get(relay);
-      const isGood = known !== undefined && nowMs() < known.untilMs && known.keys.some(isWelcome);
-      const { keys } = isGood
+      const known = cacheByRelay.get(relay);
+      const isFresh = known !== undefined && nowMs() < known.untilMs && known.keys.some(isUsable);
+      const { keys } = isFresh
         ? known
-        : await heeding(signal, () => learned(relay)).catch(nothingSent);
-      const choice = keys.some(isWelcome) ? keys.filter(isWelcome) : keys;
+        : await runUntilAborted(signal, () => refreshOnce(relay)).catch(throwNotSent);
+      const choice = keys.some(isUsable) ? keys.filter(isUsable) : keys;
       const key = choice[Math.floor(Math.random() * choice.length)];
       if (key !== undefined) return key;
-      return nothingSent("it knows no other member that could answer");
+      return throwNotSent("it knows no other member that could answer");
     },
     forget(key, relay) {
-      if (knownAt.get(relay)?.keys.includes(key)) knownAt.delete(relay);
+      if (cacheByRelay.get(relay)?.keys.includes(key)) cacheByRelay.delete(relay);
     },
     avoid({ member }) {
       avoided.set(member, nowMs() + avoidedMs);
@@ -93,55 +95,57 @@ export function createTrueKeys(asking: Asking, nowMs: () => number): TrueKeys {
   };
 }
 
-function nothingSent(why: unknown): never {
-  if (isFinal(why)) throw new DoNotRetryError(reasonOf(why));
-  const restMs = why instanceof RelayError ? why.restMs : undefined;
-  throw new RelayError(reasonOf(why), { outcome: "definite", restMs });
+function throwNotSent(error: unknown): never {
+  if (isFinal(error)) throw new DoNotRetryError(describeError(error));
+  const backoffMs = error instanceof RelayError ? error.restMs : undefined;
+  throw new RelayError(describeError(error), { outcome: "definite", restMs: backoffMs });
 }
 
 /** Whether a `check` reported that the key can never pass. */
-const isFinal = (why: unknown): boolean =>
-  !(why instanceof RelayError) && (why as { outcome?: unknown } | null)?.outcome === "definite";
+const isFinal = (error: unknown): boolean =>
+  !(error instanceof RelayError) && (error as { outcome?: unknown } | null)?.outcome === "definite";
 
 /**
  * Returns keys of members other than the relay and the member that confirms them, as that
  * one's host also knows the caller.
  */
-async function trueKeys(
-  { members, fetch, check }: Asking,
+async function fetchTrustedKeys(
+  { members, fetch, check }: KeyDependencies,
   relay: string,
   signal: AbortSignal,
 ): Promise<readonly KeyStatement[]> {
-  const answer = await ask(fetch, relay, signal);
-  const others = answer.keys.filter(({ member }) => member !== answer.relay);
+  const report = await fetchKeyReport(fetch, relay, signal);
+  const others = report.keys.filter(({ member }) => member !== report.relay);
   if (check !== null) {
     const checked = await Promise.allSettled(others.map(async (key) => check(key, relay)));
     const passing = others.filter((_, at) => checked[at]?.status === "fulfilled");
     const reasons = checked.flatMap((one) => (one.status === "rejected" ? [one.reason] : []));
     if (passing.length > 0 || reasons.length === 0) return passing;
-    // An error that may go away says more than those that never will.
-    throw reasons.find((why) => !isFinal(why)) ?? reasons[0];
+    // A transient error is more informative than a permanent one.
+    throw reasons.find((error) => !isFinal(error)) ?? reasons[0];
   }
   const reasons: string[] = [];
-  for (const witness of members.all().filter((url) => !isAt(url, relay))) {
-    const seen = await ask(fetch, witness, signal).catch((error: unknown) => {
-      reasons.push(`${witness}: ${reasonOf(error)}`);
+  for (const witness of members.all().filter((url) => !isSameOrigin(url, relay))) {
+    const seen = await fetchKeyReport(fetch, witness, signal).catch((error: unknown) => {
+      reasons.push(`${witness}: ${describeError(error)}`);
       return null;
     });
-    const alike = others.filter(
+    const matching = others.filter(
       ({ member, config }) =>
         member !== seen?.relay &&
         seen?.keys.some(
           // The relay may have pretended to be another member.
           (known) =>
-            known.member === member && known.config === config && !isAt(known.endpoint, relay),
+            known.member === member &&
+            known.config === config &&
+            !isSameOrigin(known.endpoint, relay),
         ),
     );
     if (seen === null) continue;
-    const isConfirmed = seen.relay !== answer.relay && alike.length > 0;
+    const isConfirmed = seen.relay !== report.relay && matching.length > 0;
     // With another URL, the relay's host could pretend to be another member, and answer the call itself.
-    const isListed = seen.keys.some(({ endpoint }) => isAt(endpoint, relay));
-    if (isConfirmed && isListed) return alike;
+    const isListed = seen.keys.some(({ endpoint }) => isSameOrigin(endpoint, relay));
+    if (isConfirmed && isListed) return matching;
     reasons.push(
       isConfirmed
         ? `${witness} knows no member at ${relay}: expected the URL that the contract lists`
@@ -151,25 +155,29 @@ async function trueKeys(
   throw new Error(`expected three members that answer, or a \`check\`; ${reasons.join("; ")}`);
 }
 
-const isAt = (endpoint: string, url: string): boolean =>
+const isSameOrigin = (endpoint: string, url: string): boolean =>
   URL.canParse(endpoint) && new URL(endpoint).origin === new URL(url).origin;
 
-async function ask(fetch: Asking["fetch"], member: string, until: AbortSignal): Promise<Said> {
-  const { signal, clear } = limited(askMs, until);
+async function fetchKeyReport(
+  fetch: KeyDependencies["fetch"],
+  member: string,
+  outerSignal: AbortSignal,
+): Promise<KeyReport> {
+  const { signal, clear } = createTimeout(requestTimeoutMs, outerSignal);
   try {
     const response = await fetch(`${member}/api/v1/privacy/keys`, { signal, cache: "no-store" });
-    if (!response.ok) throw refusedBy(response, await problemIn(response));
-    return (await response.json()) as Said;
+    if (!response.ok) throw toRelayError(response, await readProblem(response));
+    return (await response.json()) as KeyReport;
   } finally {
     clear();
   }
 }
 
-/** The relay's own error. It may have passed the request on all the same. */
-export function refusedBy(
+/** Converts the relay's own error. The relay may still have forwarded the request. */
+export function toRelayError(
   response: Response,
   { code, title, detail = title }: Problem,
 ): RelayError {
-  const restMs = restMsIn(response);
-  return new RelayError(`${code}: ${detail}`, { outcome: "indefinite", restMs });
+  const backoffMs = parseRetryAfterMs(response);
+  return new RelayError(`${code}: ${detail}`, { outcome: "indefinite", restMs: backoffMs });
 }

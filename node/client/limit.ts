@@ -1,6 +1,6 @@
 /** Timeouts. */
 
-export type Limit = {
+export type Timeout = {
   readonly signal: AbortSignal;
   /** Stops the timer. The signal still aborts with the outer one. */
   clear(): void;
@@ -9,11 +9,11 @@ export type Limit = {
 /** A longer time than timers support means no timeout. */
 const timerMsMax = 2 ** 31 - 1;
 
-export function limited(ms: number, outer: AbortSignal | undefined): Limit {
+export function createTimeout(ms: number, outer: AbortSignal | undefined): Timeout {
   const controller = new AbortController();
-  const end = (): void =>
+  const abort = (): void =>
     controller.abort(new DOMException(`no answer in ${ms} ms`, "TimeoutError"));
-  const timer = ms > timerMsMax ? undefined : setTimeout(end, ms);
+  const timer = ms > timerMsMax ? undefined : setTimeout(abort, ms);
   const all = outer === undefined ? [controller.signal] : [controller.signal, outer];
   return { signal: AbortSignal.any(all), clear: () => clearTimeout(timer) };
 }
@@ -22,19 +22,19 @@ export function limited(ms: number, outer: AbortSignal | undefined): Limit {
  * Returns the result of `work`. @throws any error of `work`; or the
  * signal's reason as soon as it aborts
  */
-export async function heeding<Result>(
+export async function runUntilAborted<Result>(
   signal: AbortSignal,
   work: () => Result | Promise<Result>,
 ): Promise<Result> {
   signal.throwIfAborted();
-  const over = new AbortController();
-  const cut = new Promise<never>((_, reject) => {
-    signal.addEventListener("abort", () => reject(signal.reason), { signal: over.signal });
+  const finished = new AbortController();
+  const aborted = new Promise<never>((_, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason), { signal: finished.signal });
   });
   try {
-    return await Promise.race([work(), cut]);
+    return await Promise.race([work(), aborted]);
   } finally {
-    over.abort();
+    finished.abort();
   }
 }
 

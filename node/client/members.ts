@@ -6,8 +6,8 @@ export type Members = {
   /** @returns the best member to call, and in how many ms that is allowed */
   next(): { readonly url: string; readonly inMs: number };
   answered(url: string): void;
-  /** @param restMs how long not to call it, if it said so */
-  failed(url: string, restMs?: number): void;
+  /** @param backoffMs how long to avoid the member, if it sent `Retry-After` */
+  failed(url: string, backoffMs?: number): void;
   /** Another member has reported that this one leads. */
   leads(url: string): void;
   /** Replaces all known members except the given ones. */
@@ -15,12 +15,12 @@ export type Members = {
   all(): readonly string[];
 };
 
-type Rest = { readonly untilMs: number; readonly failures: number };
+type Backoff = { readonly untilMs: number; readonly failures: number };
 
-const restMsMin = 100;
-const restMsMax = 2_000;
+const backoffMsMin = 100;
+const backoffMsMax = 2_000;
 
-export type Manner = {
+export type SelectionOptions = {
   /** Only the given members are called, whatever members they report. */
   readonly isClosed?: boolean;
   /** Starts with a random member, so that clients do not all use the same one. */
@@ -29,56 +29,57 @@ export type Manner = {
 
 /** @throws TypeError for a value that is not an http URL */
 export function createMembers(
-  given: readonly string[],
+  urls: readonly string[],
   nowMs: () => number,
-  { isClosed = false, isByChance = false }: Manner = {},
+  { isClosed: configuredOnly = false, isByChance: randomStart = false }: SelectionOptions = {},
 ): Members {
-  const own = given.map(baseOf);
-  if (own.length === 0) throw new TypeError("members: expected at least one URL");
+  const configured = urls.map(parseBaseUrl);
+  if (configured.length === 0) throw new TypeError("members: expected at least one URL");
   // If all given members use https, never call others over plain http.
-  const isSecure = own.every((url) => url.startsWith("https:"));
-  const rests = new Map<string, Rest>();
-  const first = isByChance ? Math.floor(Math.random() * own.length) : 0;
-  let all = [...own.slice(first), ...own.slice(0, first)];
+  const isSecure = configured.every((url) => url.startsWith("https:"));
+  const backoffs = new Map<string, Backoff>();
+  const first = randomStart ? Math.floor(Math.random() * configured.length) : 0;
+  let all = [...configured.slice(first), ...configured.slice(0, first)];
 
   function prefer(url: string): void {
-    rests.delete(url);
+    backoffs.delete(url);
     if (all[0] !== url) all = [url, ...all.filter((one) => one !== url)];
   }
 
-  const usable = (url: string): boolean =>
+  const isUsable = (url: string): boolean =>
     URL.canParse(url) &&
     (isSecure ? /^https:/ : /^https?:/).test(url) &&
-    (!isClosed || own.includes(baseOf(url)));
+    (!configuredOnly || configured.includes(parseBaseUrl(url)));
 
   return {
     next() {
       const now = nowMs();
-      const inMs = (url: string): number => Math.max(0, (rests.get(url)?.untilMs ?? 0) - now);
+      const inMs = (url: string): number => Math.max(0, (backoffs.get(url)?.untilMs ?? 0) - now);
       const url = all.reduce((best, one) => (inMs(one) < inMs(best) ? one : best));
       return { url, inMs: inMs(url) };
     },
     answered: prefer,
-    failed(url, restMs) {
-      const failures = (rests.get(url)?.failures ?? 0) + 1;
-      const ownMs = Math.min(restMsMax, restMsMin * 2 ** (failures - 1));
-      rests.set(url, { untilMs: nowMs() + (restMs ?? ownMs), failures });
-      // Its rest may be over before the next try ends. Two silent members would then take turns for ever.
+    failed(url, backoffMs) {
+      const failures = (backoffs.get(url)?.failures ?? 0) + 1;
+      const exponentialMs = Math.min(backoffMsMax, backoffMsMin * 2 ** (failures - 1));
+      backoffs.set(url, { untilMs: nowMs() + (backoffMs ?? exponentialMs), failures });
+      // Move it to the end: its backoff may expire before the next attempt ends, and two unresponsive members would
+      // then take turns forever.
       if (all.includes(url)) all = [...all.filter((one) => one !== url), url];
     },
     leads(url) {
-      if (usable(url)) prefer(baseOf(url));
+      if (isUsable(url)) prefer(parseBaseUrl(url));
     },
     learn(urls) {
-      const known = new Set([...own, ...urls.filter(usable).map(baseOf)]);
+      const known = new Set([...configured, ...urls.filter(isUsable).map(parseBaseUrl)]);
       all = [...new Set([...all.filter((url) => known.has(url)), ...known])];
     },
     all: () => all,
   };
 }
 
-function baseOf(given: string): string {
-  const url = URL.canParse(given) ? new URL(given) : null;
+function parseBaseUrl(text: string): string {
+  const url = URL.canParse(text) ? new URL(text) : null;
   if (url !== null && /^https?:$/.test(url.protocol)) return url.href.replace(/\/+$/, "");
-  throw new TypeError(`members: expected http URLs, got ${JSON.stringify(given)}`);
+  throw new TypeError(`members: expected http URLs, got ${JSON.stringify(text)}`);
 }

@@ -1,19 +1,21 @@
-/** Reads answers that are errors. */
+/** Parses error responses. */
 import type { Problem } from "./errors.ts";
 
 /** HTTP status codes: timeout, wrong node, too many requests, and three that mean that no server is available. */
-const passing = [408, 421, 429, 502, 503, 504];
+const retryableStatuses = [408, 421, 429, 502, 503, 504];
 
-/** `http.404`, `http.405`: an answer with these that is no problem document does not come from a member. */
-const passingCodes = ["receipt.notYet", "http.404", "http.405"];
+/** `http.404` and `http.405` are responses without a problem document, so they do not come from a member. */
+const retryableCodes = ["receipt.notYet", "http.404", "http.405"];
 
 /** Whether the same call may succeed soon, or with another member. */
-export function isPassing({ status, code, outcome }: Problem): boolean {
-  return outcome === "indefinite" || passing.includes(status) || passingCodes.includes(code);
+export function isRetryable({ status, code, outcome }: Problem): boolean {
+  return (
+    outcome === "indefinite" || retryableStatuses.includes(status) || retryableCodes.includes(code)
+  );
 }
 
 /** A proxy may answer too, in another format. Then it is unknown how far the call got. */
-export async function problemIn(response: Response): Promise<Problem> {
+export async function readProblem(response: Response): Promise<Problem> {
   const { status, headers } = response;
   // Web pages cannot see anything of a redirection, not even its status.
   if (response.type === "opaqueredirect" || (status >= 300 && status < 400)) {
@@ -31,8 +33,8 @@ export async function problemIn(response: Response): Promise<Problem> {
   return { status, code: `http.${status}`, title, outcome };
 }
 
-/** @returns undefined if the answer does not say, or a web page may not read it */
-export function restMsIn({ headers }: Response): number | undefined {
+/** @returns undefined if the header is missing, or a web page may not read it */
+export function parseRetryAfterMs({ headers }: Response): number | undefined {
   const seconds = Number(headers.get("retry-after") ?? Number.NaN);
   return Number.isFinite(seconds) ? Math.max(0, seconds) * 1_000 : undefined;
 }

@@ -1,14 +1,14 @@
 /** Builds the arguments of `fetch` from a route and its arguments. */
 
 /** Options for any call. */
-export type Terms = {
+export type CallOptions = {
   /** Aborts the call, which then throws the signal's reason. */
   readonly signal?: AbortSignal;
   /** For all tries together, including pauses; the default is set in `createClient`. */
   readonly timeoutMs?: number;
 };
 
-export type Given = Terms & {
+export type CallInput = CallOptions & {
   readonly params?: Readonly<Record<string, string>>;
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
   readonly body?: unknown;
@@ -27,18 +27,18 @@ export type Request = {
 };
 
 /** @throws TypeError for a parameter that is missing, or cannot be part of a path */
-export function requestFor(route: string, given: Given): Request {
+export function buildRequest(route: string, input: CallInput): Request {
   const [method = "", path = ""] = route.split(" ", 2);
   const filled = path.replace(/:(\w+)/g, (_, name: string) =>
-    segmentOf(name, given.params?.[name]),
+    encodeSegment(name, input.params?.[name]),
   );
-  const { consistency } = given;
-  const query = Object.entries({ ...given.query, consistency }).flatMap(([name, value]) =>
+  const { consistency } = input;
+  const query = Object.entries({ ...input.query, consistency }).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, String(value)]],
   );
   const search = query.length === 0 ? "" : `?${new URLSearchParams(Object.fromEntries(query))}`;
   const isQuery = method === "GET";
-  const idempotencyKey = isQuery ? null : (given.idempotencyKey ?? newKey());
+  const idempotencyKey = isQuery ? null : (input.idempotencyKey ?? createIdempotencyKey());
   return {
     method,
     path: `${filled}${search}`,
@@ -47,11 +47,11 @@ export function requestFor(route: string, given: Given): Request {
     headers: isQuery
       ? {}
       : { "content-type": "application/json", "idempotency-key": `${idempotencyKey}` },
-    body: given.body === undefined ? null : JSON.stringify(given.body),
+    body: input.body === undefined ? null : JSON.stringify(input.body),
   };
 }
 
-function segmentOf(name: string, value: string | undefined): string {
+function encodeSegment(name: string, value: string | undefined): string {
   // URLs drop segments that are empty or dots, even if encoded, so it would be another call.
   if (value !== undefined && !/^\.{0,2}$/.test(value)) return encodeURIComponent(value);
   const got = value === undefined ? "nothing" : JSON.stringify(value);
@@ -59,7 +59,7 @@ function segmentOf(name: string, value: string | undefined): string {
 }
 
 /** On web pages `randomUUID` exists only over TLS. */
-function newKey(): string {
+function createIdempotencyKey(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

@@ -7,31 +7,31 @@ import type { Discover } from "./discovery.ts";
 import {
   type CallError,
   DoNotRetryError,
+  describeError,
   type Outcome,
   type Problem,
   RefusedError,
   RelayError,
-  reasonOf,
   UnansweredError,
 } from "./errors.ts";
-import { heeding, limited, pause } from "./limit.ts";
+import { createTimeout, pause, runUntilAborted } from "./limit.ts";
 import type { Members } from "./members.ts";
-import { isPassing, problemIn, restMsIn } from "./problem.ts";
-import type { Request, Terms } from "./request.ts";
+import { isRetryable, parseRetryAfterMs, readProblem } from "./problem.ts";
+import type { CallOptions, Request } from "./request.ts";
 
 export type Connection = {
   readonly members: Members;
   readonly discover: Discover;
   readonly send: Send;
   readonly token: () => string | undefined | Promise<string | undefined>;
-  /** For calls that name none. */
+  /** The default, for calls without their own timeout. */
   readonly timeoutMs: number;
 };
 
 /** @param path including the query */
 export type Send = (member: string, path: string, init: RequestInit) => Promise<Response>;
 
-type Tried<Result> =
+type AttemptResult<Result> =
   | { readonly kind: "answered"; readonly result: Result }
   | { readonly kind: "refused"; readonly problem: Problem }
   | {
@@ -45,27 +45,27 @@ type Tried<Result> =
     };
 
 /** A working member answers within 5 s, if only with an error. */
-const tryMs = 6_000;
+const attemptTimeoutMs = 6_000;
 /** Random part of a pause, so that clients refused together do not return together. */
-const spread = 0.25;
+const jitter = 0.25;
 
 /**
- * @param read reads the result from an answer, within the time of a try
+ * @param read reads the result from a response, within the attempt's timeout
  * @throws RefusedError, UnansweredError; or the signal's reason
  */
-export async function ask<Result>(
+export async function callWithRetries<Result>(
   connection: Connection,
   request: Request,
-  { signal, timeoutMs = connection.timeoutMs }: Terms,
+  { signal, timeoutMs = connection.timeoutMs }: CallOptions,
   read: (response: Response, member: string) => Result | Promise<Result>,
 ): Promise<Result> {
   const { idempotencyKey } = request;
-  const limit = limited(timeoutMs, signal);
+  const limit = createTimeout(timeoutMs, signal);
   let outcome: Outcome = "definite";
   let [why, pauseMs]: [unknown, number] = [undefined, 0];
   const reasons = new Map<string, string>();
-  const hopeless = new Set<string>();
-  const whyNot = () =>
+  const permanentlyFailed = new Set<string>();
+  const describeFailures = () =>
     connection.members.all().map((url) => {
       const reason = reasons.get(url);
       return reason === undefined ? url : `${url} (${reason})`;
@@ -74,34 +74,37 @@ export async function ask<Result>(
     for (;;) {
       const { url, inMs } = connection.members.next();
       const waitMs = Math.max(inMs, pauseMs);
-      await pause(waitMs * (1 + spread * Math.random()), limit.signal);
+      await pause(waitMs * (1 + jitter * Math.random()), limit.signal);
       pauseMs = 0;
       // Another member may have become known meanwhile.
       if (waitMs > 0) continue;
       why = new Error("the token has not come yet");
-      const token = await heeding(limit.signal, connection.token).catch((error: unknown) => {
-        if (error === limit.signal.reason) throw error;
-        const message = `there is no token to ask with: ${error}`;
-        throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: error });
-      });
-      const asker = { ...connection, token, signal: limit.signal };
-      const tried = await attempt(asker, request, url, read);
-      if (tried.kind === "answered") return tried.result;
-      if (tried.kind === "refused") throw refusal(tried.problem, { outcome, idempotencyKey });
-      if (idempotencyKey !== null && tried.outcome === "indefinite") outcome = "indefinite";
-      ({ why, pauseMs } = tried);
-      // A try that was cut off by the timeout says less than the one before.
-      if (!limit.signal.aborted || !reasons.has(url)) reasons.set(url, reasonOf(why));
-      if (tried.isFinal) hopeless.add(url);
-      if (connection.members.all().every((one) => hopeless.has(one))) {
-        const message = `no member can be asked: ${whyNot().join(", ")}`;
+      const token = await runUntilAborted(limit.signal, connection.token).catch(
+        (error: unknown) => {
+          if (error === limit.signal.reason) throw error;
+          const message = `there is no token to ask with: ${error}`;
+          throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: error });
+        },
+      );
+      const context = { ...connection, token, signal: limit.signal };
+      const attempted = await attemptCall(context, request, url, read);
+      if (attempted.kind === "answered") return attempted.result;
+      if (attempted.kind === "refused")
+        throw toRefusedError(attempted.problem, { outcome, idempotencyKey });
+      if (idempotencyKey !== null && attempted.outcome === "indefinite") outcome = "indefinite";
+      ({ why, pauseMs } = attempted);
+      // An attempt that the timeout cut off is less informative than the previous one.
+      if (!limit.signal.aborted || !reasons.has(url)) reasons.set(url, describeError(why));
+      if (attempted.isFinal) permanentlyFailed.add(url);
+      if (connection.members.all().every((one) => permanentlyFailed.has(one))) {
+        const message = `no member can be asked: ${describeFailures().join(", ")}`;
         throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: why });
       }
     }
   } catch (error) {
     if (error !== limit.signal.reason) throw error;
     signal?.throwIfAborted();
-    const message = `no answer in ${timeoutMs} ms from ${whyNot().join(", ")}`;
+    const message = `no answer in ${timeoutMs} ms from ${describeFailures().join(", ")}`;
     throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: why });
   } finally {
     limit.clear();
@@ -110,49 +113,49 @@ export async function ask<Result>(
 
 /**
  * A refusal is normally definite, as earlier tries of the same command would have been refused too. There are two
- * exceptions. Refusals of the caller can change. And checks before the command is executed ignore idempotency keys: a
+ * exceptions. Authentication and permission errors can change between attempts. And checks before the command is executed ignore idempotency keys: a
  * member with another release, or a proxy, may have other routes.
  */
-function refusal(problem: Problem, before: Pick<CallError, "outcome" | "idempotencyKey">) {
+function toRefusedError(problem: Problem, before: Pick<CallError, "outcome" | "idempotencyKey">) {
   const { status, code } = problem;
   const isBeforeService = status === 401 || status === 403 || /^(request|http)\./.test(code);
   return new RefusedError(problem, isBeforeService ? before : { ...before, outcome: "definite" });
 }
 
-type Asker = Omit<Connection, "token"> & {
+type AttemptContext = Omit<Connection, "token"> & {
   readonly token: string | undefined;
   readonly signal: AbortSignal;
 };
 
-async function attempt<Result>(
-  { members, discover, send, token, signal: outer }: Asker,
+async function attemptCall<Result>(
+  { members, discover, send, token, signal: outer }: AttemptContext,
   { method, path, headers, body, idempotencyKey }: Request,
   member: string,
   read: (response: Response, member: string) => Result | Promise<Result>,
-): Promise<Tried<Result>> {
+): Promise<AttemptResult<Result>> {
   const all = new Headers({ ...headers, ...(token === undefined ? {} : { authorization: token }) });
-  // If redirected, a command would arrive as a query, whose answer could be taken for the command's.
+  // If redirected, a command would arrive as a query, whose response could be taken for the command's.
   const redirect = idempotencyKey === null ? "follow" : "manual";
   discover(member);
-  const limit = limited(tryMs, outer);
+  const limit = createTimeout(attemptTimeoutMs, outer);
   try {
     const { signal } = limit;
-    const sent = { method, headers: all, body, signal, redirect, cache: "no-store" } as const;
-    const response = await send(member, path, sent);
+    const init = { method, headers: all, body, signal, redirect, cache: "no-store" } as const;
+    const response = await send(member, path, init);
     if (response.ok) {
       const result = await read(response, member);
       members.answered(member);
       return { kind: "answered", result };
     }
-    const problem = await problemIn(response);
-    if (!isPassing(problem)) return { kind: "refused", problem };
+    const problem = await readProblem(response);
+    if (!isRetryable(problem)) return { kind: "refused", problem };
     const { outcome, code, title, detail = title, leader } = problem;
-    const restMs = restMsIn(response);
-    members.failed(member, restMs);
+    const backoffMs = parseRetryAfterMs(response);
+    members.failed(member, backoffMs);
     if (typeof leader === "string") members.leads(leader);
     const why = new Error(`${code}: ${detail}`);
     // Other members would only ask the same leader.
-    const pauseMs = code === "overloaded" ? (restMs ?? 0) : 0;
+    const pauseMs = code === "overloaded" ? (backoffMs ?? 0) : 0;
     return { kind: "failed", outcome, why, pauseMs, isFinal: false };
   } catch (error) {
     const relay = error instanceof RelayError ? error : null;

@@ -1,6 +1,6 @@
 /** Watches a table, and continues with another member when one fails. */
-import type { Request, Terms } from "./request.ts";
-import { ask, type Connection } from "./tries.ts";
+import type { CallOptions, Request } from "./request.ts";
+import { type Connection, callWithRetries } from "./tries.ts";
 
 export type Change<Row> = {
   /** The whole current table by ids. It is always the same map, updated before each turn. */
@@ -13,9 +13,9 @@ export type Change<Row> = {
 type Changed<Row> = { readonly id: string; readonly row: Row | null };
 
 /** Members send something at least every 10 s, even if it is only a comment. */
-const silenceMs = 25_000;
+const idleTimeoutMs = 25_000;
 /** Pause before a member that ended a stream is asked for the next one. */
-const restMs = 1_000;
+const reconnectDelayMs = 1_000;
 
 /**
  * Continues until the caller stops iterating, or the signal aborts.
@@ -25,51 +25,54 @@ const restMs = 1_000;
 export async function* watch<Row>(
   connection: Connection,
   { headers, ...request }: Request,
-  terms: Terms,
+  options: CallOptions,
 ): AsyncGenerator<Change<Row>, void, undefined> {
   const rows = new Map<string, Row>();
-  let seen: Readonly<Record<string, string>> = {};
+  let resumeHeaders: Readonly<Record<string, string>> = {};
   for (let isFirst = true; ; ) {
-    const init = { ...request, headers: { ...headers, accept: "text/event-stream", ...seen } };
-    const { body, member } = await ask(connection, init, terms, open);
-    for await (const event of eventsIn(body)) {
-      const changes = changesBy(event, rows);
+    const init = {
+      ...request,
+      headers: { ...headers, accept: "text/event-stream", ...resumeHeaders },
+    };
+    const { body, member } = await callWithRetries(connection, init, options, openStream);
+    for await (const event of readEvents(body)) {
+      const changes = computeChanges(event, rows);
       for (const { id, row } of changes) {
         if (row === null) rows.delete(id);
         else rows.set(id, row);
       }
-      seen = { "last-event-id": event.id };
+      resumeHeaders = { "last-event-id": event.id };
       if (isFirst || changes.length > 0) yield { rows, changes, revision: Number(event.id) };
       isFirst = false;
     }
-    terms.signal?.throwIfAborted();
-    connection.members.failed(member, restMs);
+    options.signal?.throwIfAborted();
+    connection.members.failed(member, reconnectDelayMs);
   }
 }
 
-function open({ body, headers }: Response, member: string) {
+function openStream({ body, headers }: Response, member: string) {
   const type = headers.get("content-type") ?? "none";
   if (body !== null && type.startsWith("text/event-stream")) return { body, member };
   throw new Error(`${member}: expected a stream of events, got the content type ${type}`);
 }
 
 /** After a long absence the whole table is sent again. Returns only what has changed. */
-function changesBy<Row>({ event, data }: Event, rows: ReadonlyMap<string, Row>) {
+function computeChanges<Row>({ event, data }: Event, rows: ReadonlyMap<string, Row>) {
   if (event !== "state") return (JSON.parse(data) as { changes: Changed<Row>[] }).changes;
   const now = new Map(Object.entries((JSON.parse(data) as { rows: Record<string, Row> }).rows));
-  const gone = [...rows.keys()].filter((id) => !now.has(id)).map((id) => ({ id, row: null }));
+  const deleted = [...rows.keys()].filter((id) => !now.has(id)).map((id) => ({ id, row: null }));
   const isNew = ([id, row]: [string, Row]) => JSON.stringify(row) !== JSON.stringify(rows.get(id));
-  const other = [...now].filter(isNew).map(([id, row]) => ({ id, row }));
-  return [...gone, ...other] as readonly Changed<Row>[];
+  const updated = [...now].filter(isNew).map(([id, row]) => ({ id, row }));
+  return [...deleted, ...updated] as readonly Changed<Row>[];
 }
 
 type Event = { readonly event: string; readonly id: string; readonly data: string };
 
 /**
  * Reads server-sent events in the form that members use. (WHATWG's HTML, section 9.2.6, allows more.)
- * Ends when the stream ends for any reason, or when nothing has arrived for `silenceMs`.
+ * Ends when the stream ends for any reason, or when nothing has arrived for `idleTimeoutMs`.
  */
-async function* eventsIn(
+async function* readEvents(
   stream: ReadableStream<Uint8Array>,
 ): AsyncGenerator<Event, void, undefined> {
   const reader = stream.getReader();
@@ -79,27 +82,27 @@ async function* eventsIn(
   let last = "";
   try {
     for (;;) {
-      const silence = setTimeout(end, silenceMs);
+      const silence = setTimeout(end, idleTimeoutMs);
       const piece = await reader.read().catch(() => null);
       clearTimeout(silence);
       // An event without an empty line after it was cut off.
       if (piece === null || piece.done) return;
       const text = decoder.decode(piece.value, { stream: true });
       pieces.push(text);
-      const isWhole = (last + text).includes("\n\n");
+      const hasCompleteEvent = (last + text).includes("\n\n");
       last = text.at(-1) ?? last;
       // A large table arrives in thousands of pieces, so join them only once.
-      if (!isWhole) continue;
+      if (!hasCompleteEvent) continue;
       const blocks = pieces.join("").split("\n\n");
       pieces = [blocks.pop() ?? ""];
-      yield* blocks.map(eventIn).filter(({ data }) => data !== "");
+      yield* blocks.map(parseEvent).filter(({ data }) => data !== "");
     }
   } finally {
     await end();
   }
 }
 
-function eventIn(block: string): Event {
+function parseEvent(block: string): Event {
   const fields = block.split("\n").map((line) => /^(event|id|data): (.*)$/s.exec(line) ?? []);
   const field = (name: string): string => fields.find((one) => one[1] === name)?.[2] ?? "";
   return { event: field("event"), id: field("id"), data: field("data") };

@@ -11,11 +11,11 @@ import { readWalletSecret } from "./tee/own/walletSecret.ts";
 import type { Certificate } from "./tee/quote/certificates.ts";
 import { readRoot } from "./tee/quote/chainOfTrust.ts";
 import { intelRoot } from "./tee/quote/intelRoot.ts";
-import { pemIn } from "./textFile.ts";
+import { extractPem } from "./textFile.ts";
 
 export type Files = {
   readonly attestationRoot: Certificate;
-  /** None: any image is accepted. */
+  /** Empty if any image is accepted. */
   readonly osMeasurements: readonly OsMeasurements[];
   /** null: every instance of the app can derive this node's wallet. */
   readonly walletSecret: string | null;
@@ -23,20 +23,20 @@ export type Files = {
   readonly certificate: ServerTls | null;
 };
 
-export type FilesRead =
+export type ReadFilesResult =
   | { readonly ok: true; readonly files: Files }
   | { readonly ok: false; readonly problems: readonly string[] };
 
-type Reading = <Value>(
+type TryRead = <Value>(
   variable: string,
   file: string,
   read: (file: string) => Value,
 ) => Value | undefined;
 
-/** Each problem names variable and file. Draws the wallet's secret where there is none yet. */
-export function readFiles(paths: FilePaths, log: Log): FilesRead {
+/** Each problem names its variable and file. Generates the wallet's secret if there is none yet. */
+export function readFiles(paths: FilePaths, log: Log): ReadFilesResult {
   const problems: string[] = [];
-  const reading: Reading = (variable, file, read) => {
+  const tryRead: TryRead = (variable, file, read) => {
     try {
       return read(file);
     } catch (error) {
@@ -49,14 +49,14 @@ export function readFiles(paths: FilePaths, log: Log): FilesRead {
   const attestationRoot =
     root === undefined
       ? readRoot(Buffer.from(intelRoot))
-      : reading("ATTESTATION_ROOT", root, (file) => readRoot(readFileSync(file)));
+      : tryRead("ATTESTATION_ROOT", root, (file) => readRoot(readFileSync(file)));
   const osMeasurements =
-    images === undefined ? [] : reading("OS_MEASUREMENTS", images, readOsMeasurements);
+    images === undefined ? [] : tryRead("OS_MEASUREMENTS", images, readOsMeasurements);
   const walletSecret =
     secret === undefined
       ? null
-      : reading("WALLET_SECRET", secret, (file) => readWalletSecret(file, log));
-  const certificate = readCertificate(paths.tls, reading);
+      : tryRead("WALLET_SECRET", secret, (file) => readWalletSecret(file, log));
+  const certificate = readCertificate(paths.tls, tryRead);
   return attestationRoot === undefined ||
     osMeasurements === undefined ||
     walletSecret === undefined ||
@@ -65,17 +65,17 @@ export function readFiles(paths: FilePaths, log: Log): FilesRead {
     : { ok: true, files: { attestationRoot, osMeasurements, walletSecret, certificate } };
 }
 
-/** An ordinary certificate and its key, PEM; undefined: one of them cannot be used. */
-function readCertificate(tls: ClientTls, reading: Reading): ServerTls | null | undefined {
+/** Reads an ordinary certificate and its key, both PEM. Returns undefined if either cannot be used. */
+function readCertificate(tls: ClientTls, tryRead: TryRead): ServerTls | null | undefined {
   if (tls.kind !== "files") return null;
-  const certificate = reading("TLS_CERT", tls.certificate, (file) => {
-    const pem = pemIn(readFileSync(file));
+  const certificate = tryRead("TLS_CERT", tls.certificate, (file) => {
+    const pem = extractPem(readFileSync(file));
     // The whole chain is checked, as the server will use it.
     createSecureContext({ cert: pem });
     return { pem, parsed: new X509Certificate(pem) };
   });
-  const privateKey = reading("TLS_KEY", tls.key, (file) => {
-    const key = createPrivateKey(pemIn(readFileSync(file)));
+  const privateKey = tryRead("TLS_KEY", tls.key, (file) => {
+    const key = createPrivateKey(extractPem(readFileSync(file)));
     if (certificate?.parsed.checkPrivateKey(key) !== false) return key;
     throw new Error(`it is not the key of the certificate in ${tls.certificate}`);
   });

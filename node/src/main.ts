@@ -1,4 +1,4 @@
-/** Reads the environment, runs one node, and ends it in order. */
+/** Reads the environment, runs one node, and shuts it down gracefully. */
 import { readFileSync } from "node:fs";
 import { enableCompileCache } from "node:module";
 
@@ -7,9 +7,9 @@ import { enableCompileCache } from "node:module";
 enableCompileCache();
 
 const stopMsMax = 4_500;
-/** Until there is a node, nothing is lost with the process. */
+/** Until the node has started, the process can exit without losing anything. */
 let stop = (_: NodeJS.Signals): void => process.exit(0);
-// Before all that takes time: process 1 of a container passes over signals that it does not handle.
+// Register these before anything slow: process 1 of a container ignores signals for which it has no handler.
 process.on("SIGTERM", (signal) => stop(signal));
 process.on("SIGINT", (signal) => stop(signal));
 
@@ -26,34 +26,36 @@ async function main(): Promise<void> {
   const { loadServices } = await import("./startup/services.ts");
   const read = readConfig(process.env, process.argv.slice(2));
   const logDir = read.ok ? read.config.logDir : null;
-  const copy = logDir ? (await import("./telemetry/logFile.ts")).logFileIn(logDir) : undefined;
+  const copy = logDir
+    ? (await import("./telemetry/logFile.ts")).createLogFileWriter(logDir)
+    : undefined;
   const log = createLogger({ level: read.ok ? read.config.logLevel : "info", copy });
   const found = readFiles(read.ok ? read.config : read.files, log);
   if (!read.ok || !found.ok) {
     const problems = [read, found].flatMap((one) => (one.ok ? [] : one.problems));
     const list = problems.map((problem) => `  - ${problem}`).join("\n");
-    await complain(`The configuration cannot be used:\n${list}`);
+    await printError(`The configuration cannot be used:\n${list}`);
     process.exit(exitBadConfiguration);
   }
   const { config } = read;
   const version = readVersion();
   log.info({ version, endpoint: config.endpoint }, "starting");
   for (const warning of read.warnings) log.warn({}, warning);
-  const end = (exitCode: number, why: string): void => {
+  const exit = (exitCode: number, why: string): void => {
     log.error({ exitCode, why }, "ending");
     process.exit(exitCode);
   };
   process.on("uncaughtException", (error) => {
     const service = serviceAtWork();
     const why = describe(error);
-    // A defect of the node's own ends it, as it would without this.
-    if (service === undefined) end(1, why);
-    else log.error({ service, reason: why }, "a service left behind what failed");
+    // An exception in the node's own code ends the process, as it would without this handler.
+    if (service === undefined) exit(1, why);
+    else log.error({ service, reason: why }, "uncaught exception in a service's background task");
   });
   const metrics = createMetrics();
   const { files } = found;
   const services = await loadServices(config.services, config, config.servicesOff);
-  const node = await startNode({ config, files, services, version, log, metrics, onHalt: end });
+  const node = await startNode({ config, files, services, version, log, metrics, onHalt: exit });
   collectAtFirstRest(() => loadOfProcess(metrics.loopDelayMs()));
   collectYoungBuffers();
   let stopping = false;
@@ -61,10 +63,10 @@ async function main(): Promise<void> {
     if (stopping) return;
     stopping = true;
     log.info({ signal }, "asked to stop");
-    setTimeout(() => end(1, `did not stop within ${stopMsMax} ms`), stopMsMax).unref();
+    setTimeout(() => exit(1, `did not stop within ${stopMsMax} ms`), stopMsMax).unref();
     node.stop().then(
       () => process.exit(0),
-      (error) => end(1, String(error)),
+      (error) => exit(1, String(error)),
     );
   };
 }
@@ -75,7 +77,7 @@ function readVersion(): string {
   return version;
 }
 
-async function complain(text: string): Promise<void> {
+async function printError(text: string): Promise<void> {
   const { printableLines } = await import("./runtime/lib/printable.ts");
   process.stderr.write(`${printableLines(text)}\n`);
 }
@@ -83,6 +85,6 @@ async function complain(text: string): Promise<void> {
 main().catch(async (error: unknown) => {
   const { endingOf } = await import("./startNode.ts");
   const { exitCode, why } = endingOf(error);
-  await complain(why);
+  await printError(why);
   process.exit(exitCode);
 });

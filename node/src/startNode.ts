@@ -1,61 +1,61 @@
 /**
- * How a node starts, in order, and how it stops. `parts/` has how each part is made by its adapters.
+ * Starts and stops a node. `startup/` builds each component from its adapters.
  *
- * Order matters for whoever watches: clients are answered (with what the node waits for) before the
- * guest agent, the chain or a peer has answered the node.
+ * The order matters: the node responds to clients, with what it is waiting for, before the guest agent, the chain or a
+ * peer has responded.
  */
 
-import { addressWith, hasPlaceholders } from "./config/placeholders.ts";
+import { fillPlaceholders, hasPlaceholders } from "./config/placeholders.ts";
 import { ClusterError, describe } from "./errors.ts";
 import type { HttpServer } from "./http/server.ts";
 import { startDaemons } from "./runtime/hosting/daemons.ts";
 import { newNodeState } from "./runtime/nodeState.ts";
 import { createElectionLog } from "./runtime/report/electionLog.ts";
-import { attestBoots } from "./startup/attestation.ts";
+import { startAttestation } from "./startup/attestation.ts";
 import { findContract, register, watchContract } from "./startup/chain.ts";
 import { type Clients, serveClients } from "./startup/clients.ts";
-import { clientTls } from "./startup/clientTls.ts";
+import { createClientTls } from "./startup/clientTls.ts";
 import { monitorClock } from "./startup/clock.ts";
-import { askGuestAgent, isInHostsHand } from "./startup/enclave.ts";
-import { becomeMember, placeForServices } from "./startup/member.ts";
-import { memberDirectory } from "./startup/memberDirectory.ts";
-import type { NodeOptions, NodeParts } from "./startup/nodeParts.ts";
-import { meetPeers, monitorEndpoints } from "./startup/peers.ts";
+import { connectToGuestAgent, isControlledByHost } from "./startup/enclave.ts";
+import { connectServices, createMember } from "./startup/member.ts";
+import { createMemberDirectory } from "./startup/memberDirectory.ts";
+import type { NodeContext, NodeOptions } from "./startup/nodeParts.ts";
+import { connectToPeers, monitorEndpoints } from "./startup/peers.ts";
 import { findQuotas } from "./startup/quotas.ts";
 import { sha256Chain } from "./storage/digest.ts";
 import { openJournal } from "./storage/journal.ts";
 import { isIntelRoot } from "./tee/quote/intelRoot.ts";
-import { loggingCounts } from "./telemetry/debugLog.ts";
-import { watchNode } from "./telemetry/gauges.ts";
-import { withMembers } from "./telemetry/withMembers.ts";
+import { withCountLogging } from "./telemetry/debugLog.ts";
+import { registerNodeGauges } from "./telemetry/gauges.ts";
+import { withMemberNames } from "./telemetry/withMembers.ts";
 import { createBootIdentity } from "./transport/identity.ts";
 
 export type Node = {
-  /** Hands over, answers what is under way, flushes. Resolves within 5 s. */
+  /** Hands over leadership, completes the calls in flight, and flushes the log. Resolves within 5 s. */
   stop(): Promise<void>;
 };
 
 const handOverMsMax = 2_000;
 
 /**
- * Opens the disk and the HTTP server; everything else follows as the world answers.
+ * Opens the disk and the HTTP server. Everything else starts in the background, as its dependencies become reachable.
  *
- * @throws StorageError, QuotaError, ListenError: what no waiting would mend
+ * @throws StorageError, QuotaError, ListenError: faults that waiting would not fix
  */
 export async function startNode(options: NodeOptions): Promise<Node> {
   const { config, version } = options;
   const isDebug = config.logLevel === "debug";
   const metrics = isDebug
-    ? { ...options.metrics, count: loggingCounts(options.metrics.count, options.log) }
+    ? { ...options.metrics, count: withCountLogging(options.metrics.count, options.log) }
     : options.metrics;
-  const { tls, tlsKey } = await clientTls(options);
+  const { tls, tlsKey } = await createClientTls(options);
   const identity = await createBootIdentity();
   const { bootKey } = identity;
   const endpoint = hasPlaceholders(config.endpoint) ? null : config.endpoint;
   const startedMs = performance.now();
   const nodeState = newNodeState({ bootKey, endpoint, version, startedMs }, metrics.count);
   nodeState.attestationRoot = isIntelRoot(options.files.attestationRoot) ? "intel" : "other";
-  const log = withMembers(options.log, memberDirectory(nodeState), isDebug);
+  const log = withMemberNames(options.log, createMemberDirectory(nodeState), isDebug);
   const elections = createElectionLog(log.child({ part: "election" }), Date.now);
   nodeState.elections = elections;
   const journal = await openJournal({
@@ -68,9 +68,9 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     acceptedDamageIds: config.acceptedDamageIds,
   });
   const quotas = await findQuotas(config, log);
-  const ending = new AbortController();
-  const { signal } = ending;
-  const parts: NodeParts = {
+  const stopController = new AbortController();
+  const { signal } = stopController;
+  const context: NodeContext = {
     ...options,
     log,
     metrics,
@@ -88,64 +88,64 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     callContract: null,
     watch: null,
   };
-  const clients = await serveClients(parts, tls);
+  const clients = await serveClients(context, tls);
   const { http } = clients;
-  watchNode(metrics, nodeState, http.calls);
-  const joining = join(parts, clients).catch((error: unknown) => {
+  registerNodeGauges(metrics, nodeState, http.calls);
+  const joining = join(context, clients).catch((error: unknown) => {
     const { exitCode, why } = endingOf(error);
     if (!signal.aborted) options.onHalt(exitCode, why);
   });
-  return { stop: () => stop(parts, http, ending, joining) };
+  return { stop: () => stop(context, http, stopController, joining) };
 }
 
-/** From the guest agent's first answer to a member that serves. */
-async function join(parts: NodeParts, clients: Clients): Promise<void> {
-  const { config, services, log, nodeState, signal } = parts;
-  const enclave = await askGuestAgent(parts);
+/** Joins the cluster: from the guest agent's first response to a member that serves. */
+async function join(context: NodeContext, clients: Clients): Promise<void> {
+  const { config, services, log, nodeState, signal } = context;
+  const enclave = await connectToGuestAgent(context);
   nodeState.identity = { wallet: enclave.wallet.address, instanceId: enclave.instanceId };
-  nodeState.endpoint = addressWith(config.endpoint, enclave);
-  if (isInHostsHand(parts, enclave)) return;
+  nodeState.endpoint = fillPlaceholders(config.endpoint, enclave);
+  if (isControlledByHost(context, enclave)) return;
 
-  const chain = await findContract(parts, enclave);
+  const chain = await findContract(context, enclave);
   const { chainId: id, contract, disagreeing, funds } = chain;
   nodeState.chain = { id, contract, disagreeing, funds };
-  parts.callContract = chain.callContract;
+  context.callContract = chain.callContract;
 
-  const member = await becomeMember(parts, enclave, chain);
+  const member = await createMember(context, enclave, chain);
   const endStart = member.peerEvents.attesting(enclave.wallet.address);
-  const here = placeForServices(parts, enclave, chain, member, clients);
-  nodeState.here = here;
+  const memberServices = connectServices(context, enclave, chain, member, clients);
+  nodeState.here = memberServices;
 
-  const attestation = attestBoots(parts, enclave, chain, member);
-  parts.attestation = attestation;
+  const attestation = startAttestation(context, enclave, chain, member);
+  context.attestation = attestation;
   nodeState.verdicts = attestation.verdicts;
 
-  member.attach(await meetPeers(parts, enclave, chain, attestation, member));
+  member.attach(await connectToPeers(context, enclave, chain, attestation, member));
   nodeState.member = member;
-  monitorClock(parts, chain, member);
+  monitorClock(context, chain, member);
 
-  const watch = watchContract(parts, chain, member, attestation.verdicts);
-  parts.watch = watch;
-  const registered = await register(parts, enclave, chain, attestation.prove);
+  const watch = watchContract(context, chain, member, attestation.verdicts);
+  context.watch = watch;
+  const registered = await register(context, enclave, chain, attestation.prove);
   if (registered === "this-boot") member.onRegistered();
   watch.refresh();
 
-  startDaemons({ services, at: here.at, log: log.child({ part: "services" }), signal });
-  monitorEndpoints(parts, member);
+  startDaemons({ services, at: memberServices.at, log: log.child({ part: "services" }), signal });
+  monitorEndpoints(context, member);
   endStart();
 }
 
 async function stop(
-  { nodeState, journal, log, attestation }: NodeParts,
+  { nodeState, journal, log, attestation }: NodeContext,
   http: HttpServer,
-  ending: AbortController,
+  stopController: AbortController,
   joining: Promise<void>,
 ): Promise<void> {
   nodeState.stopping = true;
   const { member } = nodeState;
   log.info({}, "stopping: no further requests are taken");
   await Promise.all([http.close(), member?.stepDown(handOverMsMax)]);
-  ending.abort(new Error("the node is stopping"));
+  stopController.abort(new Error("the node is stopping"));
   await joining;
   await member?.stop();
   await member?.peers()?.close();
@@ -155,7 +155,9 @@ async function stop(
 
 export const exitBadConfiguration = 2;
 
-/** The exit code for an error that ended the start, and why. It tells wrong configuration from other faults. */
+/**
+ * The exit code and the reason for an error during start-up. It distinguishes a wrong configuration from other faults.
+ */
 export function endingOf(error: unknown): { readonly exitCode: number; readonly why: string } {
   return error instanceof ClusterError
     ? { exitCode: exitBadConfiguration, why: error.message }

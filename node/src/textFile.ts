@@ -1,6 +1,6 @@
 /**
- * Reads the text files that people bring, as editors and shells of any system save them. What cannot be read is
- * refused with its place; nothing is guessed.
+ * Reads text files from users, as editors and shells of any system save them. Invalid input is refused with its
+ * position; nothing is guessed.
  */
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -13,13 +13,16 @@ export class TextError extends Error {
 const lineEnd = /\r\n?|\n/;
 const expectedEncoding = "expected UTF-8, or UTF-16 with a byte-order mark";
 
-/** @returns as `textOf` @throws TextError with the file's name, or the system's error */
+/**
+ * @returns the text, as `decodeText` does
+ * @throws TextError with the file's name, or the system's error
+ */
 export function readText(file: string): string {
-  return naming(file, () => textOf(readFileSync(file)));
+  return withFileName(file, () => decodeText(readFileSync(file)));
 }
 
 /** @returns null if there is no such file @throws as `readText` */
-export function readTextIfThere(file: string): string | null {
+export function readTextIfExists(file: string): string | null {
   try {
     return readText(file);
   } catch (error) {
@@ -28,12 +31,15 @@ export function readTextIfThere(file: string): string | null {
   }
 }
 
-/** @returns as `pemIn` @throws TextError with the file's name, or the system's error */
+/**
+ * @returns the PEM blocks, as `extractPem` does
+ * @throws TextError with the file's name, or the system's error
+ */
 export function readPem(file: string): string {
-  return naming(file, () => pemIn(readFileSync(file)));
+  return withFileName(file, () => extractPem(readFileSync(file)));
 }
 
-function naming(file: string, read: () => string): string {
+function withFileName(file: string, read: () => string): string {
   try {
     return read();
   } catch (error) {
@@ -42,15 +48,15 @@ function naming(file: string, read: () => string): string {
 }
 
 /** @returns the text without a byte-order mark, with `\n` for every line end @throws TextError */
-export function textOf(bytes: Uint8Array): string {
-  const encoding = encodingOf(bytes);
+export function decodeText(bytes: Uint8Array): string {
+  const encoding = detectEncoding(bytes);
   try {
-    return plain(new TextDecoder(encoding, { fatal: true }).decode(bytes));
+    return normalizeText(new TextDecoder(encoding, { fatal: true }).decode(bytes));
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
     const text = new TextDecoder(encoding).decode(bytes);
-    const place = placeIn(text, text.indexOf("\ufffd"));
-    throw new TextError(`it has another encoding at ${place}; ${expectedEncoding}`);
+    const location = formatPosition(text, text.indexOf("\ufffd"));
+    throw new TextError(`it has another encoding at ${location}; ${expectedEncoding}`);
   }
 }
 
@@ -59,7 +65,7 @@ export async function* linesIn(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<{ readonly text: string; readonly number: number }> {
   let [rest, number] = ["", 0];
-  for await (const piece of decoded(chunks)) {
+  for await (const piece of decodeChunks(chunks)) {
     rest += piece;
     if (!lineEnd.test(piece)) continue;
     // A carriage return at the end may be the first half of a line end.
@@ -67,19 +73,19 @@ export async function* linesIn(
     rest = lines.pop() ?? "";
     for (const line of lines) {
       number += 1;
-      if (line.trim() !== "") yield { text: plain(line), number };
+      if (line.trim() !== "") yield { text: normalizeText(line), number };
     }
   }
 }
 
 /** Ends with a line end. */
-async function* decoded(
+async function* decodeChunks(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<string> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   let waiting = Buffer.alloc(0);
   const decode = (stream: boolean): string => {
-    decoder ??= new TextDecoder(encodingOf(waiting), { fatal: true });
+    decoder ??= new TextDecoder(detectEncoding(waiting), { fatal: true });
     try {
       return decoder.decode(waiting, { stream });
     } catch {
@@ -95,51 +101,51 @@ async function* decoded(
   yield `${decode(false)}\n`;
 }
 
-function encodingOf([first, second]: Uint8Array): string {
+function detectEncoding([first, second]: Uint8Array): string {
   if (first === 0xff && second === 0xfe) return "utf-16le";
   return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
 }
 
 /** Zero bytes are the sign of UTF-16 without its mark, of UTF-32 and of binary files. */
-function plain(text: string): string {
+function normalizeText(text: string): string {
   if (text.includes("\0")) throw new TextError(`it has zero bytes; ${expectedEncoding}`);
-  return linesOf(text).join("\n");
+  return splitLines(text).join("\n");
 }
 
-export function linesOf(text: string): readonly string[] {
+export function splitLines(text: string): readonly string[] {
   return text.split(lineEnd);
 }
 
-function placeIn(text: string, offset: number): string {
-  const lines = linesOf(text.slice(0, offset));
+function formatPosition(text: string, offset: number): string {
+  const lines = splitLines(text.slice(0, offset));
   return `line ${lines.length}, column ${(lines.at(-1) ?? "").length + 1}`;
 }
 
 /** @throws TextError with line and column. It quotes one character only, since the text may hold secrets. */
-export function jsonOf(text: string): unknown {
+export function parseJsonText(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
     if (text.trim() === "") throw new TextError("it is empty");
-    const offset = jsonLengthOf(text);
+    const offset = findValidJsonLength(text);
     const found = text.codePointAt(offset);
-    const what = found === undefined ? "it ends early" : `unexpected ${characterName(found)}`;
-    throw new TextError(`it is not JSON: ${what} at ${placeIn(text, offset)}`);
+    const problem = found === undefined ? "it ends early" : `unexpected ${characterName(found)}`;
+    throw new TextError(`it is not JSON: ${problem} at ${formatPosition(text, offset)}`);
   }
 }
 
-/** The length of the longest start that could go on as JSON. The parser tells no position for most faults. */
-function jsonLengthOf(text: string): number {
+/** The length of the longest prefix that could continue as JSON. The parser reports no position for most errors. */
+function findValidJsonLength(text: string): number {
   let [good, bad] = [0, text.length + 1];
   while (bad - good > 1) {
     const middle = (good + bad) >>> 1;
-    if (beginsJson(text.slice(0, middle))) good = middle;
+    if (isJsonPrefix(text.slice(0, middle))) good = middle;
     else bad = middle;
   }
   return good;
 }
 
-function beginsJson(start: string): boolean {
+function isJsonPrefix(start: string): boolean {
   try {
     JSON.parse(start);
     return true;
@@ -162,11 +168,11 @@ function characterName(code: number): string {
  * @returns the blocks alone, in the form that every library takes
  * @throws TextError
  */
-export function pemIn(bytes: Uint8Array): string {
+export function extractPem(bytes: Uint8Array): string {
   // The text around the blocks may have any encoding.
-  const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
+  const text = new TextDecoder(detectEncoding(bytes)).decode(bytes);
   const [, ...blocks] = text.replace(/\\[rn]/g, " ").split(/-+BEGIN /);
-  if (blocks.length > 0) return blocks.map(blockOf).join("");
+  if (blocks.length > 0) return blocks.map(normalizePemBlock).join("");
   try {
     return new X509Certificate(bytes).toString();
   } catch {
@@ -174,7 +180,7 @@ export function pemIn(bytes: Uint8Array): string {
   }
 }
 
-function blockOf(block: string, index: number): string {
+function normalizePemBlock(block: string, index: number): string {
   if (/^ENCRYPTED |Proc-Type: 4,ENCRYPTED/.test(block)) {
     throw new TextError("its key has a password; expected none: `openssl pkey` takes it off");
   }
@@ -190,12 +196,12 @@ function blockOf(block: string, index: number): string {
  * Reads an environment file. `export`, blanks around a name or value, and quotes that protect nothing are dropped.
  *
  * @returns its text, each variable as `NAME=value`; null if there is no such file
- * @throws as `readText`, also for a line that is no variable, no comment and not empty
+ * @throws as `readText`, also for a line that is not a variable, a comment or empty
  */
 export function readEnvironmentText(file: string): string | null {
-  const text = readTextIfThere(file);
+  const text = readTextIfExists(file);
   if (text === null) return null;
-  const lines = linesOf(text).map((line, index) => {
+  const lines = splitLines(text).map((line, index) => {
     if (/^\s*(#|$)/.test(line)) return line;
     const [, name, value = ""] = /^\s*(?:export\s+)?(\w+)\s*=(.*)$/s.exec(line) ?? [];
     if (name === undefined) throw new TextError(`${file}: line ${index + 1}: expected NAME=value`);

@@ -15,26 +15,26 @@ export const keySignatureShape = /^(?:0x)?([0-9a-fA-F]{64})([0-9a-fA-F]{64})([0-
 const { n: order } = Secp256k1.noble.CURVE;
 const topBit = 1n << 255n;
 
-/** @returns the one form that contracts accept: 65 bytes, low s, v 27 or 28; null if it is no signature by a key */
-export function standardSignature(text: string): Hex.Hex | null {
+/** @returns the one form that contracts accept: 65 bytes, low s, v 27 or 28; null if it is not a signature by a key */
+export function normalizeSignature(text: string): Hex.Hex | null {
   const [, first, second, v] = keySignatureShape.exec(text) ?? [];
   if (v === undefined) return null;
   const [r, written] = [BigInt(`0x${first}`), BigInt(`0x${second}`)];
   const s = v === "" ? written % topBit : written;
-  const yParity = v === "" ? Number(written / topBit) : parityOf(BigInt(`0x${v}`));
+  const yParity = v === "" ? Number(written / topBit) : readParity(BigInt(`0x${v}`));
   if (yParity === null || [r, s].some((part) => part === 0n || part >= order)) return null;
   const isLow = s <= order / 2n;
   return Signature.toHex(isLow ? { r, s, yParity } : { r, s: order - s, yParity: 1 - yParity });
 }
 
-function parityOf(v: bigint): number | null {
+function readParity(v: bigint): number | null {
   if (v <= 1n) return Number(v);
   return v === 27n || v === 28n || v >= 35n ? Number((v + 1n) % 2n) : null;
 }
 
-/** @returns the address whose key signed the hash, in lower case; null if the text is no signature */
-export function signerOfHash(hash: Hex.Hex, text: string): string | null {
-  const standard = standardSignature(text);
+/** @returns the address whose key signed the hash, in lower case; null if the text is not a signature */
+export function recoverHashSigner(hash: Hex.Hex, text: string): string | null {
+  const standard = normalizeSignature(text);
   if (standard === null) return null;
   try {
     const signature = Signature.fromHex(standard);
@@ -44,7 +44,7 @@ export function signerOfHash(hash: Hex.Hex, text: string): string | null {
   }
 }
 
-type Signed = {
+type SignedHash = {
   readonly address: string;
   readonly hash: Hex.Hex;
   readonly signature: string;
@@ -56,19 +56,18 @@ export type CallContract = (to: string, data: Hex.Hex) => Promise<string | null>
 const isValidSignature = AbiFunction.from(
   "function isValidSignature(bytes32 hash, bytes signature) view returns (bytes4)",
 );
-/** The whole answer is compared, because a contract that returns its input begins with the same four bytes. */
+/** The whole result is compared, because a contract that returns its input begins with the same four bytes. */
 const valid = Hex.padRight(AbiFunction.getSelector(isValidSignature), 32);
 /** Enough for a multisig of a hundred owners. */
 const contractSignatureBytesMax = 8_192;
 
 /**
- * Asks the wallet at that address, such as a multisig, whether it signed.
+ * Asks the wallet at that address, such as a multisig, whether it signed. Rejects with whatever `call` throws.
  *
  * @returns the signature's bytes, unchanged, since a contract gives them a meaning of its own; null if it did not sign
- * @throws by its promise: what `call` throws
  */
-export async function contractSignature(
-  signed: Signed,
+export async function verifyContractSignature(
+  signed: SignedHash,
   call: CallContract,
 ): Promise<Hex.Hex | null> {
   const { address, hash, signature } = signed;
@@ -76,6 +75,6 @@ export async function contractSignature(
   if (signature === "" || digits === undefined) return null;
   if (digits.length % 2 === 1 || digits.length > 2 * contractSignatureBytesMax) return null;
   const bytes = `0x${digits}` as const;
-  const answer = await call(address, AbiFunction.encodeData(isValidSignature, [hash, bytes]));
-  return answer === valid ? bytes : null;
+  const result = await call(address, AbiFunction.encodeData(isValidSignature, [hash, bytes]));
+  return result === valid ? bytes : null;
 }

@@ -1,4 +1,4 @@
-/** `admission`: has a cluster's store accept a workload as a user by its quote, and writes its certificate. */
+/** `admission`: authenticates a workload to a cluster's store by its quote, and writes its client certificate. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Command, Option } from "commander";
@@ -12,7 +12,7 @@ import { guestSocket, layoutOf } from "../target/layout.ts";
 import { type ClusterOptions, withClusterOptions, withUrlArgument } from "../target/options.ts";
 import { readRecord } from "../target/record.ts";
 
-type Parsed = ClusterOptions & {
+type ParsedOptions = ClusterOptions & {
   readonly dir: string;
   readonly agent?: string;
 };
@@ -21,23 +21,26 @@ export function command(): Command {
   const admission = newCommand({
     name: "admission",
     description:
-      "Inside a CVM: proves by a quote what runs here, and writes a key and a certificate for an hour, by which " +
-      "the cluster's store knows it as the user APP_ID/COMPOSE_HASH.",
-    notes: "Run it again before the hour is over. The key never leaves this machine.",
+      "Inside a CVM, attests this workload and writes a key and a one-hour certificate, with which " +
+      "it signs in to the cluster's store as the user APP_ID/COMPOSE_HASH.",
+    notes: "Run it again before the certificate expires. The key never leaves this machine.",
     examples: [
-      ["admission https://node.example --dir /run/store", "workload.pem and workload-key.pem"],
+      [
+        "admission https://node.example --dir /run/store",
+        "writes workload.pem and workload-key.pem",
+      ],
       [
         "admission https://127.0.0.1:8081 --agent .cluster/sockets/node1/dstack.sock",
-        "by the local cluster",
+        "against the local cluster",
       ],
     ],
-    ends: ["admitted", "refused: no such user, or not a machine that the cluster accepts"],
+    ends: ["admitted", "refused: unknown user, or the cluster does not accept this machine"],
   });
   return withClusterOptions(admission, { rpc: null })
-    .argument("[url]", "the same as --url: the URL of a node that speaks TLS", httpUrl)
-    .option("--dir <folder>", "where the two files go", folder, ".")
+    .argument("[url]", "the same as --url: the URL of a node with TLS enabled", httpUrl)
+    .option("--dir <folder>", "where to write the key and the certificate", folder, ".")
     .addOption(
-      new Option("--agent <endpoint>", "the guest agent, if not dstack's own").env(
+      new Option("--agent <endpoint>", "the guest agent's endpoint (default: dstack's socket)").env(
         "DSTACK_SIMULATOR_ENDPOINT",
       ),
     );
@@ -45,13 +48,14 @@ export function command(): Command {
 
 export async function main(args: readonly string[]): Promise<Result> {
   const admission = command().parse(args, { from: "user" });
-  const options = withUrlArgument(admission.opts<Parsed>(), admission.args[0]);
+  const options = withUrlArgument(admission.opts<ParsedOptions>(), admission.args[0]);
   const { dir, agent, contract, dataDir } = options;
   const node = new URL(await findMember(options));
   const { user, certificate, key } = await admit(node, { agent, contract }).catch((error) => {
-    const isAway = error instanceof EnclaveError && error.fault.code === "enclave.unreachable";
-    if (!isAway || agent !== undefined) throw error;
-    throw new Error(`${error.message}; ${agentExpected(dataDir)}`, { cause: error });
+    const isUnreachable =
+      error instanceof EnclaveError && error.fault.code === "enclave.unreachable";
+    if (!isUnreachable || agent !== undefined) throw error;
+    throw new Error(`${error.message}; ${suggestAgent(dataDir)}`, { cause: error });
   });
   await makeFolder(dir);
   const [certificateFile, keyFile] = [join(dir, "workload.pem"), join(dir, "workload-key.pem")];
@@ -62,7 +66,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 /** Outside of CVMs, only the local cluster has a guest agent. */
-function agentExpected(dataDir: string): string {
+function suggestAgent(dataDir: string): string {
   const record = readRecord(layoutOf(dataDir).record);
   const [node] = record?.nodes ?? [];
   if (record === null || node === undefined) return "expected a CVM, or --agent";

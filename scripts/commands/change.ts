@@ -12,31 +12,31 @@ import { nodeName, nodeUrl } from "../target/addresses.ts";
 import { findLocalCluster } from "../target/find.ts";
 import { recordOfRunning } from "../target/runningCluster.ts";
 
-type Parsed = {
+type ParsedOptions = {
   readonly dataDir: string;
   /** Seconds. */
   readonly timeout?: number;
 };
 
 export function changeCommand(about: Omit<About, "ends">): Command {
-  return newCommand({ ...about, ends: ["it is done", "it was refused, or is not done in time"] })
+  return newCommand({ ...about, ends: ["done", "refused or timed out"] })
     .addOption(dataDirOption("the cluster's data directory"))
     .addOption(
       new Option(
         "--timeout <seconds>",
-        "how long to wait; the change goes on afterwards (default: 60, more with slow blocks)",
+        "how long to wait; the change continues after a timeout (default: 60, more with slow blocks)",
       ).argParser((text) => wholeNumber(text, 1, timeoutSecondsMax)),
     );
 }
 
-/** @param requestOf makes the request from the parsed command */
+/** @param buildRequest builds the request from the parsed command */
 export async function runChange(
   command: Command,
   args: readonly string[],
-  requestOf: (timeoutMs: number | null) => ChangeRequest,
+  buildRequest: (timeoutMs: number | null) => ChangeRequest,
 ): Promise<Result> {
-  const { dataDir, timeout } = command.parse(args, { from: "user" }).opts<Parsed>();
-  const request = requestOf(timeout === undefined ? null : timeout * 1_000);
+  const { dataDir, timeout } = command.parse(args, { from: "user" }).opts<ParsedOptions>();
+  const request = buildRequest(timeout === undefined ? null : timeout * 1_000);
   const cluster = await findLocalCluster({ dataDir });
   if (cluster.kind === "compose") {
     throw new ChangeError(
@@ -47,7 +47,8 @@ export async function runChange(
   const { layout } = cluster;
   const record = recordOfRunning(layout);
   const number = await requestChange(layout, request, (line) => say(`${elapsed()} ${line}`));
-  if (number === null) throw new Error("it is done; the starter does not say to which node");
+  if (number === null)
+    throw new Error("the change is done, but the supervisor did not report the node's number");
   const document = { name: nodeName(number), url: nodeUrl(record, number) };
   return { exitCode: exitCodes.done, document };
 }

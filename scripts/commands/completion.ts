@@ -1,38 +1,41 @@
-/** `completion`: the words that a shell offers after `dstack-cluster`, from its own commands. */
+/** `completion`: generates a shell completion script from the command definitions. */
 import { Argument, type Command } from "commander";
 import { type Commands, exitCodes, newCommand, type Result } from "../lib/command.ts";
 
 export function command(): Command {
   return newCommand({
     name: "completion",
-    description:
-      "Prints the completions of commands and options for a shell, which evaluates them.",
+    description: "Prints a shell completion script for commands and options.",
     examples: [
-      ["completion bash > ~/.dstack-cluster.bash", "to be sourced by ~/.bashrc"],
-      ["completion zsh > ~/.dstack-cluster.zsh", "to be sourced by ~/.zshrc"],
+      ["completion bash > ~/.dstack-cluster.bash", "then source it in ~/.bashrc"],
+      ["completion zsh > ~/.dstack-cluster.zsh", "then source it in ~/.zshrc"],
     ],
-    notes: "They are for `dstack-cluster`; for `npx dstack-cluster`, let that be an alias of it.",
+    notes:
+      "It completes `dstack-cluster`. If you use npx, alias that name to `npx dstack-cluster`.",
   }).addArgument(new Argument("<shell>").choices(["bash", "zsh"]));
 }
 
 export async function main(args: readonly string[], all: Commands): Promise<Result> {
   const [shell] = command().parse(args, { from: "user" }).args;
   const rows = [...all].map(async ([name, { options }]) => {
-    return [name, wordsOf((await options()).command())] as const;
+    return [name, listWords((await options()).command())] as const;
   });
-  const script = scriptOf(await Promise.all(rows), shell === "zsh");
+  const script = renderScript(await Promise.all(rows), shell === "zsh");
   return { exitCode: exitCodes.done, document: { shell, script }, text: script };
 }
 
 /** The command's subcommands, choices for arguments, and options. */
-function wordsOf(command: Command): readonly string[] {
-  const inner = command.commands.flatMap((each) => [each.name(), ...wordsOf(each)]);
+function listWords(command: Command): readonly string[] {
+  const inner = command.commands.flatMap((each) => [each.name(), ...listWords(each)]);
   const choices = command.registeredArguments.flatMap(({ argChoices = [] }) => argChoices);
   const options = command.options.filter(({ hidden }) => !hidden).map(({ long }) => long ?? "");
   return [...new Set([...inner, ...choices, ...options, "--help"])];
 }
 
-function scriptOf(rows: readonly (readonly [string, readonly string[]])[], zsh: boolean): string {
+function renderScript(
+  rows: readonly (readonly [string, readonly string[]])[],
+  zsh: boolean,
+): string {
   const names = rows.map(([name]) => name).join(" ");
   const choices = rows.map(([name, words]) => `    ${name}) words="${words.join(" ")}" ;;`);
   return `${zsh ? "autoload -U +X bashcompinit && bashcompinit\n" : ""}_dstack_cluster() {

@@ -8,13 +8,15 @@ export function command(): Command {
   return changeCommand({
     name: "leave",
     description:
-      "Has the leader remove a node, and ends its process once the others go on without it.",
+      "Removes a node from the running cluster, and stops its process once the others serve without it.",
     examples: [
       ["leave 2", "removes node2"],
       ["leave 3 --forget", "forgets node3, which was revoked or removed"],
     ],
   })
-    .addArgument(new Argument("<node>", "its number, such as 2 for node2").argParser(nodeNumber))
+    .addArgument(
+      new Argument("<node>", "its number, such as 2 for node2").argParser(parseNodeNumber),
+    )
     .option("--forget", "for a node that is no longer a member: stop it and forget it", false);
 }
 
@@ -28,7 +30,7 @@ export function main(args: readonly string[]): Promise<Result> {
   }));
 }
 
-function nodeNumber(text: string): number {
+function parseNodeNumber(text: string): number {
   const digits = /^(?:node)?([1-9]\d?)$/.exec(text)?.[1];
   if (digits !== undefined) return Number(digits);
   throw new InvalidArgumentError(`Expected the number of a node, from 1 to ${nodeNumberMax}.`);

@@ -13,27 +13,27 @@ import {
 } from "../target/options.ts";
 import { postPinned } from "../target/request.ts";
 
-type Parsed = Omit<SignerOptions, "calldata"> & ClusterOptions & { readonly pin?: string };
+type ParsedOptions = Omit<SignerOptions, "calldata"> & ClusterOptions & { readonly pin?: string };
 
-const signMsMax = 10_000;
-const offered = z.object({ message: z.string() });
-const accepted = z.object({ token: z.string() });
+const signTimeoutMs = 10_000;
+const challengeSchema = z.object({ message: z.string() });
+const tokenSchema = z.object({ token: z.string() });
 
 export function command(): Command {
   const unsigned = newCommand({
     name: "login",
     description:
-      "Signs in to a cluster's store with a wallet, and prints the token for an hour. The contract's owner " +
-      "is root; any other wallet is the user of its address, as root has added it.",
+      "Signs in to a cluster's store with a wallet, and prints a token that is valid for an hour. The contract's owner " +
+      "is root; any other wallet signs in as the user named after its address, which root must have added.",
     notes: "Send the token in the Authorization header of each request.",
     examples: [
-      ["login https://node.example --account operator", "with a keystore of Foundry's"],
+      ["login https://node.example --account operator", "signs with a Foundry keystore"],
       ["login --unlocked 0x…", "to the local cluster, as the owner that `start` names"],
     ],
-    ends: ["signed in", "refused, or not the node that was meant"],
+    ends: ["signed in", "refused, or it is not the expected node"],
   }).argument("[url]", "the same as --url: a node's URL, as the contract lists it", httpUrl);
   withClusterOptions(unsigned, { rpc: rpcOption().env("ETH_RPC_URL") });
-  return withSigner(unsigned, "or has the development chain of --rpc sign").option(
+  return withSigner(unsigned, "let the development chain at --rpc sign for this account").option(
     "--pin <sha256//…>",
     "the node's TLS key, as `verify` prints it",
   );
@@ -41,26 +41,26 @@ export function command(): Command {
 
 export async function main(args: readonly string[]): Promise<Result> {
   const login = command().parse(args, { from: "user" });
-  const options = withUrlArgument(login.opts<Parsed>(), login.args[0]);
+  const options = withUrlArgument(login.opts<ParsedOptions>(), login.args[0]);
   const { pin = null, contract = "" } = options;
   const url = new URL("/login", await findMember(options));
   const chainSigns = options.unlocked !== undefined;
-  const rpc = chainSigns ? await findChain(options, signMsMax) : null;
+  const rpc = chainSigns ? await findChain(options, signTimeoutMs) : null;
   const signer = await openTextSigner({ ...options, calldata: false }, rpc);
   if (signer === null) throw new UsageError("expected --account, or another way to sign");
-  const { message } = offered.parse(await postPinned(url, { address: signer.address }, { pin }));
-  expectOwn(message, url, contract);
+  const { message } = challengeSchema.parse(await postPinned(url, { address: signer.address }, { pin }));
+  requireMessageFromNode(message, url, contract);
   const signature = await signer.sign(message);
-  const { token } = accepted.parse(await postPinned(url, { message, signature }, { pin }));
+  const { token } = tokenSchema.parse(await postPinned(url, { message, signature }, { pin }));
   return { exitCode: exitCodes.done, document: { token, user: signer.address }, text: token };
 }
 
 /**
- * The node that answers may have got the text from another node, to sign in there.
+ * Guards against a node that relays another node's message in order to sign in there.
  *
  * @param contract "": any
  */
-function expectOwn(message: string, { host, origin }: URL, contract: string): void {
+function requireMessageFromNode(message: string, { host, origin }: URL, contract: string): void {
   const isOwn =
     message.startsWith(`${host} wants you to sign in with your Ethereum account:\n`) &&
     message.includes(`\nURI: ${origin}\n`);

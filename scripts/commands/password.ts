@@ -1,4 +1,4 @@
-/** Hashes the password of the store's root, for the measured text of a cluster. */
+/** Hashes the password of the store's root user, for a cluster's measured configuration. */
 import { createInterface } from "node:readline/promises";
 import type { Command } from "commander";
 import { hashPassword } from "../../node/src/http/etcd/passwords.ts";
@@ -9,9 +9,9 @@ const lengthMin = 12;
 export function command(): Command {
   return newCommand({
     name: "password",
-    description: "Reads a password from the standard input, and prints what ROOT_PASSWORD takes.",
+    description: "Reads a password from standard input, and prints its hash for ROOT_PASSWORD.",
     notes:
-      "The hash will be public. Choose a password that nobody guesses, such as one from `openssl rand -hex 16`.",
+      "The hash will be public. Choose a password that nobody can guess, such as one from `openssl rand -hex 16`.",
     examples: [["password < secret.txt", "then deploy ROOT_PASSWORD=scrypt:…"]],
   });
 }

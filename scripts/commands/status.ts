@@ -30,7 +30,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { dataDir, compose = null } = status.opts<Parsed>();
   const dataDirIsDefault = status.getOptionValueSource("dataDir") === "default";
   const cluster = await openCluster({ dataDir, dataDirIsDefault, project: compose }, complain);
-  const observation = await cluster.look();
+  const observation = await cluster.observe();
   const serves = observation.nodes.every(({ trouble }) => trouble === null);
   const exitCode = serves ? exitCodes.done : exitCodes.notDone;
   // A cluster that is starting has no contracts yet.

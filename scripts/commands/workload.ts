@@ -16,7 +16,7 @@ import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
 import type { Step } from "../operations/deploy/planTypes.ts";
 import { hasCode } from "../operations/deploy/sendSteps.ts";
-import { chainSignsFor, openSigner, type SignerOptions } from "../operations/deploy/signer.ts";
+import { isUnlocked, openSigner, type SignerOptions } from "../operations/deploy/signer.ts";
 import { findContract } from "../target/find.ts";
 import {
   type ChainOptions,
@@ -76,7 +76,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const price = 2n * (await viemAt(rpc).getGasPrice());
   const owner = await ownerOf(rpc, contract);
   // The chain cannot sign if votes own the local cluster.
-  const chainSigns = isLocal && !namesSigner(options) && (await chainSignsFor(rpc, owner));
+  const chainSigns = isLocal && !namesSigner(options) && (await isUnlocked(rpc, owner));
   const signing = chainSigns ? { ...options, unlocked: owner } : options;
   const signer = await openSigner(signing, { rpc, priceMax: price });
   const steps = await stepsTo(rpc, { contract, owner, user, role: role ?? null });

@@ -1,10 +1,10 @@
 /**
- * A running cluster, and each single thing that can be broken in it. It does not know what a fault
- * consists of, when it strikes, or how the cluster should react. Clusters of processes and of
- * containers are both breakable, by hand and by a schedule.
+ * The primitive operations that inject faults into a running cluster. Callers decide which operations make up a fault,
+ * when to inject it, and how the cluster should react. It is implemented for clusters of processes and of containers,
+ * and used by both `fault` and `chaos`.
  *
- * Nodes are named by their numbers: node1 is 1. A step that has nothing to change does nothing.
- * Each step reports what was done, and throws a ChangeError if it cannot be done here.
+ * Nodes are identified by their numbers: node1 is 1. An operation that has nothing to change does nothing. Each
+ * operation logs what it did, and throws a ChangeError if this cluster does not support it.
  */
 
 import type { Contracts } from "../contracts/contracts.ts";
@@ -15,7 +15,7 @@ import { nodeName } from "../target/addresses.ts";
 import type { Observation } from "./observation.ts";
 
 export type Breakable = {
-  look(): Promise<Observation>;
+  observe(): Promise<Observation>;
   /** Addresses of the contracts, by their names. @throws ChangeError if there are none yet */
   contracts(): Promise<Contracts>;
   readonly nodes: NodeFaults;
@@ -25,7 +25,7 @@ export type Breakable = {
   readonly agents: AgentFaults;
   /** Breaks the links, RPC endpoints and clocks of nodes. */
   pull(request: LeverRequest): Promise<void>;
-  /** Undoes everything that `pull` did. */
+  /** Undoes everything that `applyFault` did. */
   releaseLevers(): Promise<void>;
   /** The leader itself calls the contract. */
   handOver(leader: number, successor: number): Promise<void>;
@@ -40,13 +40,13 @@ export type NodeFaults = {
   resume(number: number): Promise<void>;
 };
 
-/** A clone that does not know its place by then, as without a chain, is left to itself. */
+/** How long to wait for a clone to learn its role. Without a chain, for example, it never does. */
 export const cloneReadyWithinMs = 10_000;
 
 export type CloneFaults = {
   /** Copies the node's disk. The node must not write meanwhile. */
   prepare(number: number): Promise<void>;
-  /** Starts a second process of the same member on that copy. Resolves once it knows its place. */
+  /** Starts a second process of the same member on that copy. Resolves once it knows its role. */
   start(number: number): Promise<void>;
   endAll(): Promise<void>;
 };
@@ -61,7 +61,7 @@ export type DiskFaults = {
   wipe(number: number): Promise<void>;
 };
 
-export function noSavedDisk(number: number): ChangeError {
+export function noSavedDiskError(number: number): ChangeError {
   return new ChangeError(
     `there is no old copy of ${nodeName(number)}'s disk; \`npx dstack-cluster fault save ${number}\` ` +
       "makes one, to roll back to later",
@@ -69,7 +69,7 @@ export function noSavedDisk(number: number): ChangeError {
 }
 
 export type ChainFaults = Blocks & {
-  /** The chain answers nobody, but keeps its state. */
+  /** Makes the chain unreachable. It keeps its state. */
   stop(): Promise<void>;
   start(): Promise<void>;
   /** The block time at the start; `null`: a block per transaction. */
@@ -81,12 +81,15 @@ export type AgentFaults = {
   stop(): Promise<void>;
   /** Hides the guest agent of one node: it is not found where it should be. */
   hide(number: number): Promise<void>;
-  /** Brings back all that are stopped or hidden. @returns whether there were any */
-  bringBack(): Promise<boolean>;
+  /**
+   * Restores all agents that are stopped or hidden.
+   * @returns whether there were any
+   */
+  restore(): Promise<boolean>;
 };
 
-/** Pauses a running node meanwhile, so that a copy of its disk shows one moment. */
-export async function whileStill(
+/** Pauses a running node during `work`, so that a copy of its disk is consistent. */
+export async function whilePaused(
   { nodes }: Pick<Breakable, "nodes">,
   number: number,
   work: () => Promise<void>,

@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
-import { textOf } from "../../node/src/textFile.ts";
+import { decodeText } from "../../node/src/textFile.ts";
 import { UsageError } from "./command.ts";
 import { reasonOf } from "./failure.ts";
 import { say } from "./terminal.ts";
@@ -10,7 +10,7 @@ import { say } from "./terminal.ts";
 /** @returns 32 bytes as 0x-hex; a new key if there is no such file @throws UsageError */
 export async function keyIn(file: string): Promise<string> {
   try {
-    const text = textOf(await readFile(file)).trim();
+    const text = decodeText(await readFile(file)).trim();
     if (/^(0x)?[0-9a-fA-F]{64}$/.test(text)) return `0x${text.replace(/^0x/, "")}`;
     throw new UsageError(`--key ${file}: expected 64 hex digits`);
   } catch (error) {

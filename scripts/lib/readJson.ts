@@ -1,7 +1,7 @@
 /** Reads JSON files and messages that somebody else may have written. */
 
 import type { z } from "zod";
-import { jsonOf } from "../../node/src/textFile.ts";
+import { parseJsonText } from "../../node/src/textFile.ts";
 import { reasonOf } from "./failure.ts";
 
 export type Reading<Value> =
@@ -14,7 +14,7 @@ const issuesTold = 3;
 export function readJson<Value>(text: string, schema: z.ZodType<Value>): Reading<Value> {
   let content: unknown;
   try {
-    content = jsonOf(text);
+    content = parseJsonText(text);
   } catch (error) {
     return { ok: false, problem: reasonOf(error) };
   }

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { hexToBytes } from "@noble/hashes/utils";
 import { InvalidArgumentError } from "commander";
-import { textOf } from "../../node/src/textFile.ts";
+import { decodeText } from "../../node/src/textFile.ts";
 import { type AgentVersion, parseAgentVersion } from "./agentVersion.ts";
 import { parseCompose } from "./app.ts";
 import {
@@ -115,7 +115,9 @@ export function readCompose(path: string): Uint8Array {
 }
 
 export function readBootLog(path: string): readonly MeasuredEvent[] {
-  return fileContent(path, "the events of registers 0 to 2", (raw) => parseBootLog(textOf(raw)));
+  return fileContent(path, "the events of registers 0 to 2", (raw) =>
+    parseBootLog(decodeText(raw)),
+  );
 }
 
 function fileContent<Content>(

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { bytesOf } from "../../node/src/store/bytes.ts";
+import { toBytes } from "../../node/src/store/bytes.ts";
 import { versionAt } from "../../node/src/store/keyspace.ts";
 import { decodeStore } from "../../node/src/store/snapshot.ts";
 import { finish } from "../../node/src/store/steps.ts";
@@ -163,7 +163,7 @@ test.skipIf(!hasEtcdctl)("etcdctl gets a range and a snapshot of values in files
   const { data } = finish(decodeStore(state)) ?? expect.fail();
   const wrong = large.filter(
     ({ key, value }) =>
-      versionAt(data, bytesOf(key), data.revision)?.value !== value.toString("latin1"),
+      versionAt(data, toBytes(key), data.revision)?.value !== value.toString("latin1"),
   );
   expect(wrong.map(({ key }) => key)).toEqual([]);
 });

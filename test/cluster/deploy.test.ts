@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { recordPlaceholderRelease } from "../../scripts/operations/deploy/rehearse.ts";
-import { composeHashOf } from "../../scripts/operations/release/composeHash.ts";
+import { computeComposeHash } from "../../scripts/operations/release/composeHash.ts";
 import { get } from "../../scripts/target/request.ts";
 import { type Anvil, startAnvil } from "../support/anvil.ts";
 import { attempt } from "../support/commandLine.ts";
@@ -100,14 +100,12 @@ test("a release becomes three members that serve and pass verification", async (
     text.match(/^ {2}\d {2}.*? {2}/gm)?.map((row) => row.split("0x")[0]);
   expect(whatIn(first.stdout)?.slice(0, 8)).toEqual(whatIn(shown.stdout));
   const contract = /app id, is (0x[0-9a-f]{40})/.exec(first.stdout)?.[1] ?? "";
-  const composeHash = composeHashOf(await readFile(join(deployment, "app-compose.json")));
+  const composeHash = computeComposeHash(await readFile(join(deployment, "app-compose.json")));
   expect(await kms.refusalOf({ contract, composeHash })).toBe("");
   expect(await kms.refusalOf({ contract, composeHash: "00".repeat(32) })).toMatch(/Compose hash/);
 
   const early = await deploy("--member", `node1=${"1d".repeat(20)}`);
-  expect(early.stderr).toMatch(
-    /^error: node1: \S+ does not tell where it is: ENDPOINT: not set\n$/,
-  );
+  expect(early.stderr).toMatch(/^error: node1: \S+ does not give its URL: ENDPOINT: not set\n$/);
   expect(early.code).toBe(1);
   expect(await readFile(join(deployment, "deployment.json"), "utf8")).toContain("1d1d1d");
 
@@ -137,7 +135,10 @@ test("no list gets shorter by what members run; they serve on", async () => {
 
   const before = await readFile(join(deployment, "deployment.json"), "utf8");
   const narrowed = await deploy("--no-any-device", "--device", other);
-  expect(narrowed).toMatchObject({ code: 1, stdout: "Nothing is sent while that is so.\n" });
+  expect(narrowed).toMatchObject({
+    code: 1,
+    stdout: "Nothing is sent until these errors are fixed.\n",
+  });
   const losses = narrowed.stderr.trimEnd().split("\n").sort();
   expect(losses).toEqual(
     ["node1", "node2", "node3"].map((name) =>

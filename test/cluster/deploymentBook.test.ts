@@ -5,7 +5,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
 import { deploymentBookAbi } from "../../node/src/chain/abi/deploymentBook.abi.ts";
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { onDeploymentBook } from "../../node/src/services/deployments/book.ts";
+import { parseDeploymentBookEvent } from "../../node/src/services/deployments/book.ts";
 import type { ChainEvent } from "../../node/src/services/events/handlers.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import { freePlace, startArgs } from "../scripts/commands/start/command.ts";
@@ -58,7 +58,7 @@ test("what the book's owner deploys, scales and removes comes to the members in 
   await expect.poll(running, patience).toEqual([]);
   const events = `${url}/events?source=deploymentbook`;
   const told = async () =>
-    (await getJson<readonly ChainEvent[]>(events)).map(onDeploymentBook).reverse();
+    (await getJson<readonly ChainEvent[]>(events)).map(parseDeploymentBookEvent).reverse();
   await expect.poll(told, patience).toEqual([
     null, // Its first owner.
     { kind: "deploy", name: "shop", image, replicas: 2, spec },

@@ -13,18 +13,18 @@ import { sortedJson } from "../../node/src/services/typedCall.ts";
 import { walletOf } from "../../node/src/tee/own/wallet.ts";
 import { main as doctor } from "../../scripts/commands/doctor/main.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
-import { accountOf, endow } from "../../scripts/operations/jobs/account.ts";
-import { bookEvents, fund } from "../../scripts/operations/jobs/book.ts";
-import { callOff } from "../../scripts/operations/jobs/cancel.ts";
-import { finish } from "../../scripts/operations/jobs/finish.ts";
+import { createAccount, fundOnDevelopmentChain } from "../../scripts/operations/jobs/account.ts";
+import { bookEvents, fundJob } from "../../scripts/operations/jobs/book.ts";
+import { cancelJob } from "../../scripts/operations/jobs/cancel.ts";
+import { settleJob } from "../../scripts/operations/jobs/finish.ts";
 import { openJobs } from "../../scripts/operations/jobs/open.ts";
-import { post, untilKnown } from "../../scripts/operations/jobs/post.ts";
-import { sealFor } from "../../scripts/operations/jobs/seal.ts";
+import { postJob, waitUntilKnown } from "../../scripts/operations/jobs/post.ts";
+import { verifyKeyAndSeal } from "../../scripts/operations/jobs/seal.ts";
 import { settleEarnings } from "../../scripts/operations/worker/earnings.ts";
 import { type Market, openMarket } from "../../scripts/operations/worker/market.ts";
-import { memberAt } from "../../scripts/operations/worker/member.ts";
-import { wasmProgram } from "../../scripts/operations/worker/wasm.ts";
-import { work } from "../../scripts/operations/worker/worker.ts";
+import { openMemberWallet } from "../../scripts/operations/worker/member.ts";
+import { createWasmProgram } from "../../scripts/operations/worker/wasm.ts";
+import { runWorker } from "../../scripts/operations/worker/worker.ts";
 import { guestSocket } from "../../scripts/target/layout.ts";
 import { readRecord } from "../../scripts/target/record.ts";
 import { useCluster } from "../support/cluster.ts";
@@ -52,7 +52,7 @@ test("the doctor finds the local cluster well", async () => {
 
 test("a member can be a worker, by its own wallet, and its attestation vouches for it", async () => {
   const { socketDir } = readRecord(cluster.layout.record) ?? { socketDir: "" };
-  const signer = await memberAt(guestSocket(socketDir, "node1"), undefined);
+  const signer = await openMemberWallet(guestSocket(socketDir, "node1"), undefined);
   const members = cluster.nodes.map(({ url }) => url);
   const market = await openMarket({ members, signer, contract: null });
   const its = { capabilities, whenIdle: true };
@@ -82,13 +82,13 @@ test("a job's variables reach the worker that has it, sealed on all the way", as
   const program = { module, inputs: [], command: ["none"], env: { TOKEN: "hidden" } };
   const reward = 10n ** 17n;
   const terms = { reward, hours: 2, review: 1, replication: 1, tier: "fast" } as const;
-  const { id } = await post(creator, { ...program, ...needs, ...terms }, say);
+  const { id } = await postJob(creator, { ...program, ...needs, ...terms }, say);
   const params = { id };
   const shown = await market.ask<object>("GET /api/v1/jobs/:id", { params });
   expect(shown).toMatchObject({ env: expect.stringMatching(/^[0-9a-f]{608}$/) });
 
   const { signal } = new AbortController();
-  const outcomes = await work({
+  const outcomes = await runWorker({
     market,
     content,
     say,
@@ -98,7 +98,7 @@ test("a job's variables reach the worker that has it, sealed on all the way", as
     minReward: 0n,
     policy: null,
     jobsMax: 1,
-    programs: { wasm: wasmProgram(content) },
+    programs: { wasm: createWasmProgram(content) },
     capabilities: { ...capabilities, gpuModel: null, vramMb: 0, network: false },
   });
   expect(outcomes).toEqual(["completed"]);
@@ -129,7 +129,7 @@ test("variables are sealed to no key but one that a member vouches for", async (
   const owner = { chainId, contract, service: "jobs", owner: address } as const;
   const word = memberWord("jobs", wordOnKey(owner, publicKey));
   const answer = { publicKey, signature: signText(stranger, word) };
-  await expect(sealFor(answer, rpc, { TOKEN: "hidden" }, owner)).rejects.toThrow(
+  await expect(verifyKeyAndSeal(answer, rpc, { TOKEN: "hidden" }, owner)).rejects.toThrow(
     `expected the signature of a member of ${market.contract}, got ${stranger.address}'s`,
   );
 });
@@ -217,13 +217,15 @@ test("with permissions on, who has none can have a job done, and call it off", a
   const needs = { cpu: 1, memoryMb: 64, verifiedOnly: false, network: false, env: {} };
   const terms = { reward: 10n ** 12n, hours: 2, review: 3, replication: 1, tier: "fast" } as const;
   const wanted = { module, inputs: ["README.md"], command: [], ...needs, ...terms };
-  const { id, inputs } = await post(stranger, wanted, () => undefined);
+  const { id, inputs } = await postJob(stranger, wanted, () => undefined);
   const job = { kind: "wasm", inputs, reviewSeconds: 10_800, creator: stranger.market.address };
   expect(await shown(stranger.market, id)).toMatchObject(job);
-  await callOff(stranger, id);
+  await cancelJob(stranger, id);
   const stateOf = async () => (await shown(stranger.market, id)).status;
   await expect.poll(stateOf, patience).toBe("cancelled");
-  await expect(callOff(stranger, id)).rejects.toThrow(`${id} is cancelled: expected a job without`);
+  await expect(cancelJob(stranger, id)).rejects.toThrow(
+    `${id} is cancelled: expected a job without`,
+  );
 });
 
 const done = { result: [], exitCode: 0 };
@@ -251,9 +253,9 @@ async function openScene() {
     openMarket({ members, signer: `0x${byte.repeat(32)}`, contract: null });
   const [ann, bob, creator] = [await open("a1"), await open("b0"), await open("c1")];
   const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
-  const account = accountOf(`0x${"c1".repeat(32)}`, rpc);
+  const account = createAccount(`0x${"c1".repeat(32)}`, rpc);
   const { jobBook: book } = computeJobAddresses(creator.contract);
-  await endow(account, rpc);
+  await fundOnDevelopmentChain(account, rpc);
   const source = { address: book, events: bookEvents, startBlock: 0 };
   await creator.ask("PUT /api/v1/events/sources/:name", {
     params: { name: "jobbook" },
@@ -277,10 +279,10 @@ async function openScene() {
       const text = sortedJson({ deadline, reviewSeconds, ...rest });
       const descriptionHash = Hash.keccak256(Hex.fromString(text));
       const terms = { reward: 7n * 10n ** 12n, deadline, reviewSeconds, inputCid: "" };
-      ids.push(await fund(account, book, { ...terms, descriptionHash }));
+      ids.push(await fundJob(account, book, { ...terms, descriptionHash }));
     }
     for (const [at, id] of ids.entries()) {
-      await untilKnown(creator, id);
+      await waitUntilKnown(creator, id);
       const given = { params: { id }, body: jobs[at] };
       await creator.ask("POST /api/v1/jobs/:id/description", given);
     }
@@ -293,7 +295,8 @@ async function openScene() {
     creator,
     post,
     /** @returns the account that was paid */
-    settle: async (id: string) => (await finish({ market: creator, account, rpc, book }, id)).paid,
+    settle: async (id: string) =>
+      (await settleJob({ market: creator, account, rpc, book }, id)).paid,
     chain: {
       call: rpc.call,
       balanceOfBook: async () =>

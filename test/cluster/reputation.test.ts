@@ -9,9 +9,12 @@ import { jobBookAbi } from "../../node/src/chain/abi/jobBook.abi.ts";
 import { reputationBookAbi } from "../../node/src/chain/abi/reputationBook.abi.ts";
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
-import { accountOf, endow } from "../../scripts/operations/jobs/account.ts";
+import { createAccount, fundOnDevelopmentChain } from "../../scripts/operations/jobs/account.ts";
 import { bookEvents } from "../../scripts/operations/jobs/book.ts";
-import { type Created, createReputationBook } from "../../scripts/operations/jobs/reputation.ts";
+import {
+  createReputationBook,
+  type ReputationBook,
+} from "../../scripts/operations/jobs/reputation.ts";
 import { type Market, openMarket } from "../../scripts/operations/worker/market.ts";
 import { startAnvil } from "../support/anvil.ts";
 import { useCluster } from "../support/cluster.ts";
@@ -51,8 +54,8 @@ test("a worker that registers on the chain is known to the cluster, and present 
   const register = AbiFunction.fromAbi(jobBookAbi, "registerWorker");
   const its = { cpu: 4, memoryMb: 8_192, gpuModel: "", vramMb: 0, docker: false, wasm: true };
   for (const byte of ["a1", "b0"]) {
-    const account = accountOf(keyOf(byte), rpc);
-    await endow(account, rpc);
+    const account = createAccount(keyOf(byte), rpc);
+    await fundOnDevelopmentChain(account, rpc);
     const data = AbiFunction.encodeData(register, [its, ""]);
     await account.send("register", { to: jobBook, data });
   }
@@ -105,7 +108,7 @@ async function inCluster(): Promise<readonly string[]> {
 
 type Log = { readonly topics: [Hex.Hex, ...Hex.Hex[]]; readonly data: Hex.Hex };
 
-async function inBook({ book }: Created): Promise<readonly string[]> {
+async function inBook({ book }: ReputationBook): Promise<readonly string[]> {
   const topics = [AbiEvent.getSelector(counted)];
   const logs = await second.rpc<readonly Log[]>("eth_getLogs", [
     { address: book, fromBlock: "0x0", topics },
@@ -142,7 +145,7 @@ async function isNoted(): Promise<boolean> {
   return false;
 }
 
-async function untilWritten(created: Created): Promise<void> {
+async function untilWritten(created: ReputationBook): Promise<void> {
   const expected = await inCluster();
   const written = async () => {
     await revive();
@@ -161,8 +164,8 @@ test("each job is counted by exactly one transaction, though leaders die before 
   await attempt(bob, shared, 95);
   await attempt(ann, await createJob(ann), 80);
   const rpc = rpcEndpoint(second.url, 0, patienceMs);
-  const account = accountOf(keyOf("c1"), rpc);
-  await endow(account, rpc);
+  const account = createAccount(keyOf("c1"), rpc);
+  await fundOnDevelopmentChain(account, rpc);
   const created = await createReputationBook({ market: creator, account, rpc });
   const { book, writer } = created;
   expect(await createReputationBook({ market: creator, account, rpc })).toEqual(created);

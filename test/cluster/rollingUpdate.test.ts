@@ -13,7 +13,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createClient } from "../../node/client/index.ts";
 import type { flags } from "../../node/src/services/flags/index.ts";
-import { clusterVersionIn } from "../../node/src/stateMachine/clusterVersion.ts";
+import { readClusterVersion } from "../../node/src/stateMachine/clusterVersion.ts";
 import { listDataFiles } from "../../node/src/storage/storeFiles/dataFile.ts";
 import { readIndex } from "../../node/src/storage/storeFiles/readIndex.ts";
 import { finish } from "../../node/src/store/steps.ts";
@@ -181,7 +181,7 @@ function readManifestVersion(directory: string): number | null {
   if (found === null) return null;
   const files = listValueFiles(directory, found);
   const store = finish(readIndex(found, { directory, files, isBlocking: true }));
-  return store === null ? null : clusterVersionIn(store);
+  return store === null ? null : readClusterVersion(store);
 }
 
 /** The files that hold the state, and any that were set aside as damaged. */

@@ -7,9 +7,9 @@ import { parse, stringify } from "yaml";
 import { z } from "zod";
 import {
   counters,
+  exposedName,
   gauges,
   histograms,
-  printedName,
 } from "../../node/src/runtime/report/metrics.ts";
 import { temporaryFolder } from "../support/folders.ts";
 
@@ -30,8 +30,8 @@ const queries = boardSchema
 
 test("every alert and every panel asks for metrics that a node prints", () => {
   const printed = new Set([
-    ...[...Object.keys(counters), ...Object.keys(gauges)].map(printedName),
-    ...Object.keys(histograms).map((name) => `${printedName(name)}_bucket`),
+    ...[...Object.keys(counters), ...Object.keys(gauges)].map(exposedName),
+    ...Object.keys(histograms).map((name) => `${exposedName(name)}_bucket`),
   ]);
   const asked = [...alerts.map(({ expr }) => expr), ...queries].map((expr) =>
     // Remove label values, which look like metrics. `up` and `ALERTS` are Prometheus's own.
@@ -70,7 +70,8 @@ test("the manual lists every alert, and troubleshooting names only alerts that e
   const names = alerts.map(({ alert }) => alert);
   expect(names.filter((name) => !page("monitoring").includes(`\`${name}\``))).toEqual([]);
 
-  const [, section = ""] = /## Writes have stopped\n(.*?)\n## /s.exec(page("troubleshooting")) ?? [];
+  const [, section = ""] =
+    /## Writes have stopped\n(.*?)\n## /s.exec(page("troubleshooting")) ?? [];
   const rows = section.split("\n").filter((line) => line.startsWith("| "));
   const named = rows.slice(2).map((row) => row.split("|")[2]?.match(/(?<=`)\w+(?=`)/g) ?? []);
   expect(named.length).toBeGreaterThan(10);

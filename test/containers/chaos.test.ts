@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { chaosEnvironment } from "../../scripts/commands/chaos/main.ts";
-import { whileStill } from "../../scripts/lab/breakable.ts";
-import { stateOf } from "../../scripts/lab/containers/containers.ts";
+import { whilePaused } from "../../scripts/lab/breakable.ts";
+import { inspectContainer } from "../../scripts/lab/containers/containers.ts";
 import { openProject } from "../../scripts/lab/containers/project.ts";
 import { startContainers } from "../../scripts/lab/containers/subject.ts";
 import type { Subject } from "../../scripts/lab/subject.ts";
@@ -63,15 +63,15 @@ test("a killed node stays down, whatever compose would do with one that ended", 
 
 test("a second container of a member goes on from a copy of its disk, and ends for good", async () => {
   const { cluster } = subject;
-  await whileStill(cluster, 1, () => cluster.clones.prepare(1));
+  await whilePaused(cluster, 1, () => cluster.clones.prepare(1));
   await cluster.clones.start(1);
-  expect((await cluster.look()).nodes[0]?.marks).toEqual([clonedMark]);
+  expect((await cluster.observe()).nodes[0]?.marks).toEqual([clonedMark]);
   // On a busy machine `start` returns before the clone answers.
   const output = () => docker(["logs", `${projectName()}-${cloneName(1)}`]);
   await expect.poll(output, { ...slow, timeout: 180_000 }).toContain("the disk was read");
   await cluster.clones.endAll();
   await cluster.nodes.start(1);
-  expect((await cluster.look()).nodes[0]?.marks).toEqual([]);
+  expect((await cluster.observe()).nodes[0]?.marks).toEqual([]);
   const [log] = readdirSync(join(dataDir, "cluster", "logs"));
   expect(readFileSync(join(dataDir, "cluster", "logs", log ?? ""), "utf8")).toContain(
     "the disk was read",
@@ -86,7 +86,7 @@ test("a node without its guest agent does not come back, until the agent does", 
   const why = () => whyNotServing(subject.nodes[1]?.url ?? "");
   await expect.poll(why, slow).toContain("it waits for the guest agent");
   await expect.poll(serving, slow).toEqual([true, false, true]);
-  await subject.cluster.agents.bringBack();
+  await subject.cluster.agents.restore();
   await allServe();
 });
 
@@ -142,7 +142,7 @@ function projectName(): string {
 const containerOf = (service: string) => openProject({ name: projectName() }).containerOf(service);
 
 async function statusOf(service: string): Promise<string> {
-  return (await stateOf(await containerOf(service))).status;
+  return (await inspectContainer(await containerOf(service))).status;
 }
 
 /** The start of a node's last boot, by its own clock. */

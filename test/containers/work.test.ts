@@ -7,7 +7,7 @@ import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { type Description, description } from "../../node/src/services/jobs/schema.ts";
 import type { Env } from "../../node/src/services/sealedEnv.ts";
 import {
-  containerProgram,
+  createContainerProgram,
   removeLeftContainers,
   requireDocker,
 } from "../../scripts/operations/worker/container.ts";
@@ -43,7 +43,7 @@ async function begin(script?: string, { env = {}, ...its }: Given = {}) {
   onTestFinished(remove);
   await writeFile(join(folders.folder, "inputs", "text"), "one two  three\nfour");
   const task = { name: owner, description: description.parse(wanted), env, ...folders };
-  const start = () => containerProgram(owner).start(task, signal);
+  const start = () => createContainerProgram(owner).start(task, signal);
   return { owner, output: folders.output, start };
 }
 

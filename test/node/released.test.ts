@@ -10,17 +10,25 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Entry } from "../../node/src/consensus/state/entry.ts";
 import { term } from "../../node/src/consensus/state/ids.ts";
-import { callOf, handlersOf, readResult, requestFor } from "../../node/src/framework/command.ts";
+import {
+  createHandlers,
+  readResult,
+  toCallCommand,
+  toRequest,
+} from "../../node/src/framework/command.ts";
 import type { Recovered } from "../../node/src/runtime/ports.ts";
 import { createReplicated } from "../../node/src/runtime/state/replicated.ts";
-import { formerIncrementAt } from "../../node/src/services/counter/former.ts";
+import { createLegacyIncrementReader } from "../../node/src/services/counter/former.ts";
 import { counter } from "../../node/src/services/counter/index.ts";
-import { raiseRequest, withManifests } from "../../node/src/stateMachine/clusterVersion.ts";
+import {
+  encodeRaiseVersion,
+  manifestsVersion,
+} from "../../node/src/stateMachine/clusterVersion.ts";
 import { counterKey } from "../../node/src/stateMachine/counter.ts";
-import { lookupIn, userIn } from "../../node/src/stateMachine/etcd/rights.ts";
+import { createLookup, readUser } from "../../node/src/stateMachine/etcd/rights.ts";
 import { type CommandEntry, createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { parseManifest } from "../../node/src/storage/storeFiles/manifest.ts";
-import { bytesOf } from "../../node/src/store/bytes.ts";
+import { toBytes } from "../../node/src/store/bytes.ts";
 import { versionAt } from "../../node/src/store/keyspace.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import type { Store } from "../../node/src/store/store.ts";
@@ -41,12 +49,12 @@ const kept: readonly Kept[] = [
 ];
 const options = {
   ...storeOptions,
-  handlers: handlersOf([counter], loneHost),
-  formerRecordOf: formerIncrementAt(loneUrl),
+  handlers: createHandlers([counter], loneHost),
+  formerRecordOf: createLegacyIncrementReader(loneUrl),
 };
 
 const valueIn = ({ data }: Store, key: string) =>
-  versionAt(data, bytesOf(key), Number.POSITIVE_INFINITY)?.value ?? null;
+  versionAt(data, toBytes(key), Number.POSITIVE_INFINITY)?.value ?? null;
 
 function copyReleased(name: string): string {
   const directory = temporaryFolder();
@@ -88,7 +96,7 @@ describe.each(ways)("data of $commit, with a snapshot: $withSnapshot", (each) =>
       onDivergence: (checkpoint) => divergences.push(checkpoint),
       onApplied: () => undefined,
     });
-    await expect.poll(replicated.isWhole).toBe(true);
+    await expect.poll(replicated.isFullyApplied).toBe(true);
     const marks = entries.filter(({ body }) => body.kind === "mark").map(({ index }) => index);
     expect(marks.length).toBeGreaterThan(0);
     await expect.poll(() => compared).toEqual(marks);
@@ -96,7 +104,7 @@ describe.each(ways)("data of $commit, with a snapshot: $withSnapshot", (each) =>
     replicated.read((store) => {
       expect(valueIn(store, counterKey)).toBe(String(each.count));
       expect(valueIn(store, "greeting")).toBe(each.hasKeys ? "hello3" : null);
-      const ada = userIn(lookupIn(store, Number.POSITIVE_INFINITY), "ada");
+      const ada = readUser(createLookup(store, Number.POSITIVE_INFINITY), "ada");
       expect(ada?.roles ?? null).toEqual(each.hasKeys ? ["reader"] : null);
     });
   });
@@ -110,10 +118,10 @@ describe.each(ways)("data of $commit, with a snapshot: $withSnapshot", (each) =>
     for (const entry of commandsIn(entries)) machine.apply(entry);
     let index = entries.at(-1)?.index ?? expect.fail();
     const raise = (idempotencyKey: string, body: object) => {
-      const command = callOf("POST /increment", { params: {}, query: undefined, body });
+      const command = toCallCommand("POST /increment", { params: {}, query: undefined, body });
       index += 1;
       const place = { index, term: term(9), timeMs: 1 };
-      const request = requestFor(counter, command, { caller: null, idempotencyKey });
+      const request = toRequest(counter, command, { caller: null, idempotencyKey });
       const { payload } = machine.propose(request, place);
       return machine.apply({ ...place, payload: payload ?? expect.fail() });
     };
@@ -139,7 +147,7 @@ test.each(kept)(
     const large = "large ".repeat(50);
     const before = await openDiskMember(directory, options);
     await before.propose(encodePut("large", large));
-    await before.propose(raiseRequest(withManifests));
+    await before.propose(encodeRaiseVersion(manifestsVersion));
     // A snapshot in a former layout is replaced at once, however few entries follow it.
     await before.takeSnapshot(before.recovered.snapshot === null ? 1 : Number.POSITIVE_INFINITY);
     await takeSteps(before.machine.buildTree());
@@ -173,7 +181,7 @@ test("a directory with state 3 opens with its incremental index, values in files
   expect({ lines, counted }).toEqual({ lines: [], counted: [] });
   expect(parseManifest(read.snapshot?.state ?? expect.fail())?.index).toHaveLength(2);
   const store = machine.store();
-  const first = versionAt(store.data, bytesOf("large"), 124);
+  const first = versionAt(store.data, toBytes("large"), 124);
   expect(first).toBeInstanceOf(StoredVersion);
   expect(first).toMatchObject({ value: "first ".repeat(50), modRevision: 124, version: 1 });
   expect(valueIn(store, "large")).toBe("second ".repeat(50));
@@ -181,7 +189,7 @@ test("a directory with state 3 opens with its incremental index, values in files
   expect(valueIn(store, "logged")).toBe("logged ".repeat(50));
   expect(valueIn(store, "greeting")).toBe("hello3");
   expect(valueIn(store, counterKey)).toBe("241");
-  expect(userIn(lookupIn(store, Number.POSITIVE_INFINITY), "ada")?.roles).toEqual(["reader"]);
+  expect(readUser(createLookup(store, Number.POSITIVE_INFINITY), "ada")?.roles).toEqual(["reader"]);
   await takeSteps(machine.buildTree());
   expect(Buffer.from(await takeSteps(machine.hash()), "latin1").toString("hex")).toBe(
     "b669d74a7cec22f1abe297810ffa1f3e168c8a23e1d9ad1798e74dbc037c5b91",

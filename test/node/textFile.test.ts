@@ -6,12 +6,12 @@ import { readCertificate } from "../../node/src/config/values.ts";
 import { readRoot } from "../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../node/src/tee/quote/intelRoot.ts";
 import {
-  jsonOf,
+  extractPem,
   linesIn,
-  pemIn,
+  parseJsonText,
   readEnvironmentText,
   readText,
-  readTextIfThere,
+  readTextIfExists,
 } from "../../node/src/textFile.ts";
 import { temporaryFolder } from "../support/folders.ts";
 
@@ -53,8 +53,8 @@ test.each([
   [Buffer.from("{}", "utf16le"), "it has zero bytes"],
 ])("another encoding is refused with the file's name: %#", (bytes, problem) => {
   const file = fileWith(bytes);
-  expect(() => readTextIfThere(file)).toThrow(`${file}: ${problem}; expected UTF-8, or UTF-16`);
-  expect(readTextIfThere(`${file}.absent`)).toBeNull();
+  expect(() => readTextIfExists(file)).toThrow(`${file}: ${problem}; expected UTF-8, or UTF-16`);
+  expect(readTextIfExists(`${file}.absent`)).toBeNull();
 });
 
 test.each([
@@ -67,7 +67,7 @@ test.each([
   ["{}\n{}", "unexpected `{` at line 2, column 1"],
   ['{"a": [1', "it ends early at line 1, column 9"],
 ])("broken JSON is refused with line and column: %j", (text, problem) => {
-  expect(() => jsonOf(text)).toThrow(`it is not JSON: ${problem}`);
+  expect(() => parseJsonText(text)).toThrow(`it is not JSON: ${problem}`);
 });
 
 test.each([
@@ -76,13 +76,13 @@ test.each([
   ["one line", pem.replaceAll("\n", "")],
   ["line ends written out", pem.replaceAll("\n", "\\n")],
 ])("a certificate with %s is read from files and variables alike", (_, text) => {
-  expect(pemIn(Buffer.from(text, "latin1"))).toBe(pem);
+  expect(extractPem(Buffer.from(text, "latin1"))).toBe(pem);
   expect(readCertificate(text)).toBe(pem);
 });
 
 test("a certificate as DER becomes PEM, and a chain stays whole", () => {
-  expect(pemIn(certificate.raw)).toBe(pem);
-  expect(pemIn(Buffer.from(`${pem}issuer:\n${pem}`))).toBe(pem + pem);
+  expect(extractPem(certificate.raw)).toBe(pem);
+  expect(extractPem(Buffer.from(`${pem}issuer:\n${pem}`))).toBe(pem + pem);
   expect(readCertificate(pem + pem)).toBeUndefined();
 });
 
@@ -91,7 +91,7 @@ test.each([
   [pem.replaceAll("CERTIFICATE", "ENCRYPTED PRIVATE KEY"), "its key has a password"],
   ["hello", 'it has no line "-----BEGIN …"'],
 ])("PEM that cannot be used is refused: %#", (text, problem) => {
-  expect(() => pemIn(Buffer.from(text))).toThrow(problem);
+  expect(() => extractPem(Buffer.from(text))).toThrow(problem);
 });
 
 test("an environment file is normalized for hosts, or refused with the line number", () => {

@@ -8,7 +8,7 @@ import {
 import { privateKeyToAccount } from "viem/accounts";
 import { expect, test } from "vitest";
 import { spoken } from "../../node/src/services/signed.ts";
-import { signerOfHash, standardSignature } from "../../node/src/walletSignature.ts";
+import { normalizeSignature, recoverHashSigner } from "../../node/src/walletSignature.ts";
 
 const account = privateKeyToAccount(`0x${"17".repeat(32)}`);
 const order = 0xfffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141n;
@@ -32,8 +32,8 @@ test("every form of a signature has the same signer, and becomes the form that c
       serializeCompactSignature(signatureToCompactSignature(parsed)),
       r + highS + (28 - yParity).toString(16),
     ]) {
-      expect(standardSignature(form)).toBe(standard);
-      expect(signerOfHash(hash, form)).toBe(account.address.toLowerCase());
+      expect(normalizeSignature(form)).toBe(standard);
+      expect(recoverHashSigner(hash, form)).toBe(account.address.toLowerCase());
       expect(spoken.signature.parse(form)).toBe(form);
     }
   }
@@ -48,5 +48,5 @@ test.each([
   `0x${"00".repeat(64)}1b`,
   `0x${"ff".repeat(64)}1b`,
 ])("%j is not a signature", (text) => {
-  expect(standardSignature(text)).toBeNull();
+  expect(normalizeSignature(text)).toBeNull();
 });

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { variableNames } from "../../node/src/config/config.ts";
 import { createApp } from "../../node/src/http/app.ts";
 import { services } from "../../node/src/services/registry.ts";
-import { watchNode } from "../../node/src/telemetry/gauges.ts";
+import { registerNodeGauges } from "../../node/src/telemetry/gauges.ts";
 import { createMetrics } from "../../node/src/telemetry/metrics.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { commands } from "../../scripts/commands/table.ts";
@@ -25,9 +25,13 @@ test("released metrics still exist", () => {
   const metrics = createMetrics();
   const room = { underWay: () => 0, allowed: () => 0 };
   const calls = { writes: room, reads: room, watching: () => ({ calls: 0, watches: 0 }) };
-  const nodeState = { member: null, chain: null } as Parameters<typeof watchNode>[1];
+  const nodeState = { member: null, chain: null } as Parameters<typeof registerNodeGauges>[1];
   // Only their names are asked for.
-  watchNode({ ...metrics, gauge: (name) => metrics.gauge(name, () => 1) }, nodeState, calls);
+  registerNodeGauges(
+    { ...metrics, gauge: (name) => metrics.gauge(name, () => 1) },
+    nodeState,
+    calls,
+  );
   const present = [...metrics.render().matchAll(/^# TYPE (\S+)/gm)].map(([, name = ""]) => name);
   expect(missingIn(present, offered.metrics)).toEqual([]);
 });

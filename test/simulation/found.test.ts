@@ -5,7 +5,7 @@
 
 import { expect, test } from "vitest";
 import { positionAt } from "../../node/src/consensus/state/log.ts";
-import { candidacyOf } from "../../node/src/consensus/state/replica.ts";
+import { asCandidate } from "../../node/src/consensus/state/replica.ts";
 import { removeAtOnce } from "./schedules/members.ts";
 import { setStage } from "./stage.ts";
 import { blankDisk } from "./world/disk.ts";
@@ -33,7 +33,7 @@ test("a restarted leader keeps its suffix until the promises prove valid", () =>
   stage.elect(a);
   const { mandate } = stage.world.chain.head();
   stage.until("A2 has the promises of B1 and C1", () => {
-    const candidacy = candidacyOf(restarted.replica());
+    const candidacy = asCandidate(restarted.replica());
     return candidacy?.mandate === mandate && candidacy.promises.size === 2;
   });
   stage.run(5);

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { noHash } from "../../node/src/consensus/state/ids.ts";
-import { candidacyOf } from "../../node/src/consensus/state/replica.ts";
+import { asCandidate } from "../../node/src/consensus/state/replica.ts";
 import { revoke } from "./contract/roster.ts";
 import { memberAt } from "./names.ts";
 import { letGo, removeAtOnce } from "./schedules/members.ts";
@@ -84,7 +84,7 @@ test("a cold start that a false anchor blocked resumes once the lie ends", () =>
   const anchor = { beginning: noHash, index: 1_000, logRoot: noHash };
   if (endpoint) endpoint.lie = (truth) => ({ ...truth, anchor });
   restart(stage, [a, b, c]);
-  stage.until("it refuses", () => candidacyOf(stage.process(a).replica())?.rollback != null);
+  stage.until("it refuses", () => asCandidate(stage.process(a).replica())?.rollback != null);
   if (endpoint) endpoint.lie = null;
   stage.untilWell();
   stage.expectValue(1, [a, b, c]);

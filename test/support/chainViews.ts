@@ -1,6 +1,6 @@
 /** Views of the contract in which the member with token N has the wallet `walletOf(N)` and slot N - 1. */
 import { bootKey, type MemberId, mandate, memberId } from "../../node/src/consensus/state/ids.ts";
-import { rosterOf } from "../../node/src/consensus/state/roster.ts";
+import { createRoster } from "../../node/src/consensus/state/roster.ts";
 import type { ChainView, MemberRecord } from "../../node/src/runtime/ports.ts";
 import { sha256Chain } from "../../node/src/storage/digest.ts";
 
@@ -23,7 +23,7 @@ export function chainViewOf(options: ViewOptions): ChainView {
     view: {
       mandate: mandate(number),
       leader: number === 0 ? null : walletOf(leader),
-      roster: rosterOf(members, sha256Chain),
+      roster: createRoster(members, sha256Chain),
       genesisSize: 3,
       coldMandate: mandate(0),
       beginnings: [],

@@ -6,7 +6,7 @@ import { origin } from "../../node/src/consensus/state/log.ts";
 import { type Captured, createCapturer } from "../../node/src/runtime/state/captures.ts";
 import { create } from "../../node/src/stateMachine/etcd/message.ts";
 import { putRequest } from "../../node/src/stateMachine/etcd/schema.ts";
-import { transactionOf } from "../../node/src/stateMachine/etcd/singlePut.ts";
+import { wrapPut } from "../../node/src/stateMachine/etcd/singlePut.ts";
 import { encode } from "../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../node/src/stateMachine/request.ts";
 import {
@@ -14,7 +14,7 @@ import {
   type StateMachineOptions,
 } from "../../node/src/stateMachine/stateMachine.ts";
 import { sha256Chain, sha256Tree } from "../../node/src/storage/digest.ts";
-import { bytesOf } from "../../node/src/store/bytes.ts";
+import { toBytes } from "../../node/src/store/bytes.ts";
 import type { Steps } from "../../node/src/store/steps.ts";
 import { appending, membership, openNoting, positionOf } from "../node/storage/sample.ts";
 import { storeOptions } from "./raising.ts";
@@ -81,8 +81,8 @@ export async function openDiskMember(
 }
 
 export function encodePut(key: string, value: string): Uint8Array {
-  const put = create(putRequest, { key: bytesOf(key), value: bytesOf(value) });
-  const command = transactionOf(Buffer.from(encode(putRequest, put)).toString("latin1"));
+  const put = create(putRequest, { key: toBytes(key), value: toBytes(value) });
+  const command = wrapPut(Buffer.from(encode(putRequest, put)).toString("latin1"));
   return encodeRequest({ caller: null, idempotencyKey: null, service: "etcd/txn", command });
 }
 

@@ -2,13 +2,17 @@
 
 import { term } from "../../node/src/consensus/state/ids.ts";
 import type { AnyService } from "../../node/src/framework/anyService.ts";
-import { type Host, handlersOf } from "../../node/src/framework/command.ts";
+import { createHandlers, type Host } from "../../node/src/framework/command.ts";
 import { CallError } from "../../node/src/runtime/calls/calls.ts";
 import type { StoreAccess } from "../../node/src/runtime/service.ts";
-import { sizeOf } from "../../node/src/runtime/state/replicated.ts";
+import { measureStoreSize } from "../../node/src/runtime/state/replicated.ts";
 import { aliases } from "../../node/src/services/aliases.ts";
 import { services } from "../../node/src/services/registry.ts";
-import { lookupIn, type Outside, withOutside } from "../../node/src/stateMachine/etcd/rights.ts";
+import {
+  createLookup,
+  type ExternalAuth,
+  withExternalAuth,
+} from "../../node/src/stateMachine/etcd/rights.ts";
 import { encodeRequest } from "../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../node/src/store/steps.ts";
@@ -31,18 +35,18 @@ export const loneHost: Host = {
   onFailure: () => undefined,
   onTaken: () => undefined,
 };
-const ownHandlers = handlersOf(services, loneHost, aliases);
+const ownHandlers = createHandlers(services, loneHost, aliases);
 
 /**
  * Requests may have idempotency keys.
  * @param others used instead of the node's services
  */
 export function loneStore(
-  options: Outside & { readonly quotaBytes?: number } = {},
+  options: ExternalAuth & { readonly quotaBytes?: number } = {},
   others: readonly AnyService[] | null = null,
 ): StoreAccess {
   const { quotaBytes = Number.POSITIVE_INFINITY } = options;
-  const handlers = others === null ? ownHandlers : handlersOf(others, loneHost);
+  const handlers = others === null ? ownHandlers : createHandlers(others, loneHost);
   const machine = createStateMachine({ ...storeOptions, handlers, ...options });
   const listeners = new Set<() => void>();
   let index = 0;
@@ -60,13 +64,13 @@ export function loneStore(
     },
     async read(_consistency, read) {
       const [store, at] = [machine.store(), machine.committed()];
-      return read(store, at, withOutside(lookupIn(store, at.system), options));
+      return read(store, at, withExternalAuth(createLookup(store, at.system), options));
     },
     subscribe(listener) {
       listeners.add(listener);
       return () => listeners.delete(listener);
     },
-    size: () => sizeOf(machine.store(), { quotaBytes: quotaBytes }),
+    size: () => measureStoreSize(machine.store(), { quotaBytes: quotaBytes }),
     copy: async () => ({ listing: finish(machine.listCopy()), release: () => undefined }),
   };
 }

@@ -1,15 +1,18 @@
 /** Commands in the form in which a leader adds them to the log. */
 
 import { type Term, term } from "../../node/src/consensus/state/ids.ts";
-import { raiseRequest, withStateHash } from "../../node/src/stateMachine/clusterVersion.ts";
+import {
+  encodeRaiseVersion,
+  stateHashVersion,
+} from "../../node/src/stateMachine/clusterVersion.ts";
 import { create } from "../../node/src/stateMachine/etcd/message.ts";
 import { putRequest } from "../../node/src/stateMachine/etcd/schema.ts";
-import { transactionOf } from "../../node/src/stateMachine/etcd/singlePut.ts";
+import { wrapPut } from "../../node/src/stateMachine/etcd/singlePut.ts";
 import { encode } from "../../node/src/stateMachine/etcd/wire.ts";
 import { encodeIncrement, encodeRequest } from "../../node/src/stateMachine/request.ts";
 import { createStateMachine, type Proposed } from "../../node/src/stateMachine/stateMachine.ts";
 import { makeSalt, sha256Bytes } from "../../node/src/storage/digest.ts";
-import { bytesOf } from "../../node/src/store/bytes.ts";
+import { toBytes } from "../../node/src/store/bytes.ts";
 
 export const storeOptions = {
   sha256: sha256Bytes,
@@ -46,10 +49,10 @@ export function largePuts(count: number): readonly ReturnType<Raise>[] {
   const leader = createStateMachine(storeOptions);
   return Array.from({ length: count }, (_, position) => {
     const put = create(putRequest, {
-      key: bytesOf(`${position}`),
-      value: bytesOf("v".repeat(1e6)),
+      key: toBytes(`${position}`),
+      value: toBytes("v".repeat(1e6)),
     });
-    const command = transactionOf(Buffer.from(encode(putRequest, put)).toString("latin1"));
+    const command = wrapPut(Buffer.from(encode(putRequest, put)).toString("latin1"));
     const request = { caller: null, idempotencyKey: null, service: "etcd/txn", command };
     const place = { index: position + 1, term: term(1), timeMs: 1_000 };
     return { kind: "command", payload: payloadOf(leader.propose(encodeRequest(request), place)) };
@@ -60,5 +63,7 @@ const first = { index: 1, term: term(1), timeMs: 1_000 };
 /** The first entry of a log whose checkpoints are known to hold today's state hash. */
 export const versionRaised = {
   kind: "command",
-  payload: payloadOf(createStateMachine(storeOptions).propose(raiseRequest(withStateHash), first)),
+  payload: payloadOf(
+    createStateMachine(storeOptions).propose(encodeRaiseVersion(stateHashVersion), first),
+  ),
 } as const;

@@ -17,7 +17,7 @@ import {
 } from "../../node/src/consensus/state/ids.ts";
 import { append, logAfter, origin, positionAt } from "../../node/src/consensus/state/log.ts";
 import { boot, type Replica } from "../../node/src/consensus/state/replica.ts";
-import { type Roster, rosterOf } from "../../node/src/consensus/state/roster.ts";
+import { createRoster, type Roster } from "../../node/src/consensus/state/roster.ts";
 import type { Wallet } from "../../node/src/runtime/attestation.ts";
 import { sha256Chain, sha256Tree } from "../../node/src/storage/digest.ts";
 import { walletOf } from "../../node/src/tee/own/wallet.ts";
@@ -44,7 +44,7 @@ export function rosterIn(slots: readonly number[]): Roster {
     id: walletIn(slot).address,
     bootKey: bootKey(String(slot % 10).repeat(64)),
   }));
-  return rosterOf(members, sha256Chain);
+  return createRoster(members, sha256Chain);
 }
 
 /** Entries 1 to `size`. They are commands, except where `bodies` gives another body. */

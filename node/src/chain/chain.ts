@@ -11,7 +11,7 @@ import type { KeyProof, ReadAdmission, Wallet } from "../runtime/attestation.ts"
 import type { ReadMandates } from "../runtime/contract/mandates.ts";
 import type { FindTokenNames } from "../runtime/contract/nameLookup.ts";
 import type { SharedWallet } from "../runtime/hosting/sharedWallet.ts";
-import type { Block, Chain, ChainView, Count, Log, Standing } from "../runtime/ports.ts";
+import type { Block, Chain, ChainView, Count, Log, RegistrationStatus } from "../runtime/ports.ts";
 import type { CallContract } from "../walletSignature.ts";
 import { admissionReader } from "./contract/admission.ts";
 import { contractCaller } from "./contract/anyContract.ts";
@@ -115,7 +115,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     return await views.read();
   }
 
-  async function standing(): Promise<Standing> {
+  async function standing(): Promise<RegistrationStatus> {
     return await agree(endpoints, rpcQuorum, {
       ask: async (endpoint) => {
         const reader = readerOf(endpoint);
@@ -200,7 +200,7 @@ async function standingOf(
   wallet: MemberId,
   reader: ContractReader,
   { view, members, pending, block }: Shown,
-): Promise<Standing> {
+): Promise<RegistrationStatus> {
   const known = [...members, ...pending].find(({ id }) => id === wallet);
   if (known !== undefined) {
     const { tokenId, bootKey, endpoint, peerEndpoint } = known;

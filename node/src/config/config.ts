@@ -7,13 +7,13 @@
 
 import type { z } from "zod";
 import type { TcbStatus } from "../runtime/attestation.ts";
-import { disagreements } from "./disagreements.ts";
-import { otherNames, variablesIn, withOwnNames } from "./otherNames.ts";
-import { placeholderProblems, withGatewayDomain } from "./placeholders.ts";
-import { keysNeeded, withKeys } from "./rpcUrls.ts";
+import { findConflicts } from "./disagreements.ts";
+import { foreignNames, parseArguments, resolveAliases } from "./otherNames.ts";
+import { findPlaceholderProblems, withGatewayDomain } from "./placeholders.ts";
+import { countKeysNeeded, withKeys } from "./rpcUrls.ts";
 import { type LogLevel, schema } from "./schema.ts";
 import type { SharedPort } from "./sharedPorts.ts";
-import { unknownVariables } from "./unknownVariables.ts";
+import { findUnknownVariables } from "./unknownVariables.ts";
 import type { Environment } from "./values.ts";
 import { withPassword } from "./values.ts";
 
@@ -38,19 +38,19 @@ export type Config = {
   readonly corsOrigins: readonly string[];
   /** Maximum requests per second from one caller; null if only the response time limits them. */
   readonly rateLimit: number | null;
-  /** Addresses and networks, such as 10.0.0.0/8, whose `X-Forwarded-For` is believed. */
+  /** Addresses and networks, such as 10.0.0.0/8, whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies: readonly string[];
-  /** Whether answers have names in snake_case beside ours. */
+  /** Whether responses also have each field under its snake_case name. */
   readonly hasSnakeCase: boolean;
   readonly httpHost: string;
   readonly httpPort: number;
-  /** Connections come through dstack's gateway, which passes on only so many. */
+  /** Connections come through dstack's gateway, which forwards only a limited number. */
   readonly isBehindGateway: boolean;
   readonly peerHost: string;
   readonly peerPort: number;
   /** Ports of programs beside this node, which programs beside the other members may reach. */
   readonly sharedPorts: readonly SharedPort[];
-  /** The first three numbers of the entrances' addresses. The fourth is a member's slot. */
+  /** The first three octets of the addresses on which shared ports listen. The fourth is a member's slot. */
   readonly sharedPortsNetwork: string;
   /** A file that tells those programs this member's slot and names; null for none. */
   readonly sharedPortsFile: string | null;
@@ -71,7 +71,7 @@ export type Config = {
   readonly osMeasurements: string | undefined;
   /** How often every member's attestation is verified again. */
   readonly reattestEveryMs: number;
-  /** How long after its expiry collateral is used while the PCCS is away. */
+  /** How long after its expiry collateral is used while the PCCS is unreachable. */
   readonly collateralGraceMs: number;
   /** null to use the wallet's own token. */
   readonly tokenId: bigint | null;
@@ -95,8 +95,7 @@ export type Config = {
   /** Maximum size of the live values in files; null for a share of the disk. */
   readonly storeDiskQuotaBytes: number | null;
   /**
-   * The hash of the store's root password. If it is empty, permissions are on and no
-   * password fits; null if they are off.
+   * The hash of the store's root password. If it is empty, permissions are on and no password is accepted; null if they are off.
    */
   readonly rootPassword: string | null;
   /** Files of modules with additional services. */
@@ -142,7 +141,7 @@ export type ClientTls =
   /** PEM files. The certificate's file may also contain intermediate certificates after it. */
   | { readonly kind: "files"; readonly certificate: string; readonly key: string };
 
-export type ConfigRead =
+export type ReadConfigResult =
   | { readonly ok: true; readonly config: Config; readonly warnings: readonly string[] }
   /** Includes the named files all the same, so that problems with them can be reported as well. */
   | { readonly ok: false; readonly problems: readonly string[]; readonly files: FilePaths };
@@ -159,48 +158,53 @@ type Variables = z.output<typeof schema>;
  *
  * @param args the node's command line
  */
-export function readConfig(environment: Environment, args: readonly string[] = []): ConfigRead {
-  const given = Object.fromEntries(Object.entries(environment).filter(([, value]) => value !== ""));
-  const options = variablesIn(args);
-  const own = withOwnNames({ ...given, ...options.set }, fits);
-  const set = withGatewayDomain(own.set);
+export function readConfig(
+  environment: Environment,
+  args: readonly string[] = [],
+): ReadConfigResult {
+  const nonEmpty = Object.fromEntries(
+    Object.entries(environment).filter(([, value]) => value !== ""),
+  );
+  const options = parseArguments(args);
+  const translated = resolveAliases({ ...nonEmpty, ...options.set }, isValidValue);
+  const set = withGatewayDomain(translated.set);
   const read = schema.safeParse(set);
-  const unknown = unknownVariables(
-    Object.keys(set).filter((name) => !otherNames.includes(name)),
+  const unknown = findUnknownVariables(
+    Object.keys(set).filter((name) => !foreignNames.includes(name)),
     variableNames,
   );
   const problems = [
     ...(read.error?.issues ?? []).map(({ path, message }) => `${path.join(".")}: ${message}`),
-    ...placeholderProblems(set),
-    ...disagreements(schema, set),
+    ...findPlaceholderProblems(set),
+    ...findConflicts(schema, set),
     ...unknown.problems,
   ];
-  const warnings = [...options.warnings, ...own.warnings, ...unknown.warnings];
+  const warnings = [...options.warnings, ...translated.warnings, ...unknown.warnings];
   if (!read.success || problems.length > 0) {
     // One of the unknown variables may be the one that is missing.
-    return { ok: false, problems: [...problems, ...warnings], files: filesOf(set) };
+    return { ok: false, problems: [...problems, ...warnings], files: readFilePaths(set) };
   }
-  return { ok: true, config: configOf(read.data), warnings };
+  return { ok: true, config: toConfig(read.data), warnings };
 }
 
-function fits(name: string, value: string): boolean {
+function isValidValue(name: string, value: string): boolean {
   return schema.shape[name as keyof Variables].safeParse(value).success;
 }
 
 /** For these variables, any text is accepted as a path. */
-function filesOf(set: Environment): FilePaths {
+function readFilePaths(set: Environment): FilePaths {
   const { ATTESTATION_ROOT, OS_MEASUREMENTS, WALLET_SECRET, TLS_CERT, TLS_KEY } = set;
   return {
     attestationRoot: ATTESTATION_ROOT,
     osMeasurements: OS_MEASUREMENTS,
     walletSecret: WALLET_SECRET,
-    tls: clientTls({ TLS: undefined, TLS_CERT, TLS_KEY }),
+    tls: toClientTls({ TLS: undefined, TLS_CERT, TLS_KEY }),
   };
 }
 
-function configOf(variables: Variables): Config {
+function toConfig(variables: Variables): Config {
   const { RPC_KEYS: keys = [], REPUTATION_BOOK: book, REPUTATION_RPC_URLS: bookUrls } = variables;
-  const otherKeys = keys.slice(keysNeeded(variables.RPC_URLS));
+  const otherKeys = keys.slice(countKeysNeeded(variables.RPC_URLS));
   return {
     rpcUrls: withKeys(variables.RPC_URLS, keys),
     reputationBook:
@@ -212,7 +216,7 @@ function configOf(variables: Variables): Config {
     dstackEndpoint: variables.DSTACK_SIMULATOR_ENDPOINT,
     walletSecret: variables.WALLET_SECRET,
     endpoint: variables.ENDPOINT,
-    tls: clientTls(variables),
+    tls: toClientTls(variables),
     clientAuthority: variables.CLIENT_CA ?? null,
     peerEndpoint: variables.PEER_ENDPOINT,
     httpHost: variables.HTTP_HOST,
@@ -269,7 +273,7 @@ function configOf(variables: Variables): Config {
   };
 }
 
-function clientTls({
+function toClientTls({
   TLS,
   TLS_CERT,
   TLS_KEY,

@@ -1,34 +1,36 @@
 /** Finds variables that are valid on their own, but not together. */
 
-import { isPlainAbroad, keysNeeded } from "./rpcUrls.ts";
+import { countKeysNeeded, isRemotePlaintext } from "./rpcUrls.ts";
 import type { Schema } from "./schema.ts";
 import type { Environment } from "./values.ts";
 
 /** Checks only those that could be read. */
-export function disagreements(schema: Schema, set: Environment): string[] {
+export function findConflicts(schema: Schema, environment: Environment): string[] {
   const problems: string[] = [];
-  const beats = schema.pick({ HEARTBEAT_MS: true, SUSPECT_AFTER_MS: true }).safeParse(set).data;
-  if (beats !== undefined && beats.SUSPECT_AFTER_MS < 3 * beats.HEARTBEAT_MS) {
-    const least = `at least three times HEARTBEAT_MS, ${3 * beats.HEARTBEAT_MS}`;
-    problems.push(`SUSPECT_AFTER_MS: expected ${least}, got ${beats.SUSPECT_AFTER_MS}`);
+  const timing = schema
+    .pick({ HEARTBEAT_MS: true, SUSPECT_AFTER_MS: true })
+    .safeParse(environment).data;
+  if (timing !== undefined && timing.SUSPECT_AFTER_MS < 3 * timing.HEARTBEAT_MS) {
+    const least = `at least three times HEARTBEAT_MS, ${3 * timing.HEARTBEAT_MS}`;
+    problems.push(`SUSPECT_AFTER_MS: expected ${least}, got ${timing.SUSPECT_AFTER_MS}`);
   }
   return [
     ...problems,
-    ...rpcDisagreements(schema, set),
-    ...tlsDisagreements(schema, set),
-    ...portDisagreements(schema, set),
+    ...findRpcConflicts(schema, environment),
+    ...findTlsConflicts(schema, environment),
+    ...findPortConflicts(schema, environment),
   ];
 }
 
-/** A front on the port of a program that is away would get that program's connections. */
-function portDisagreements(schema: Schema, set: Environment): string[] {
+/** A front on the port of a program that is down would get that program's connections. */
+function findPortConflicts(schema: Schema, environment: Environment): string[] {
   const names = {
     FRONT_PORTS: true,
     SHARED_PORTS: true,
     HTTP_PORT: true,
     PEER_PORT: true,
   } as const;
-  const ports = schema.pick(names).safeParse(set).data;
+  const ports = schema.pick(names).safeParse(environment).data;
   if (ports?.FRONT_PORTS === undefined) return [];
   const { first, last } = ports.FRONT_PORTS;
   const shared = ports.SHARED_PORTS.flatMap(({ port, targetPort }) => [port, targetPort]);
@@ -41,10 +43,10 @@ function portDisagreements(schema: Schema, set: Environment): string[] {
   ];
 }
 
-function rpcDisagreements(schema: Schema, set: Environment): string[] {
+function findRpcConflicts(schema: Schema, environment: Environment): string[] {
   const names = { RPC_URLS: true, RPC_KEYS: true, RPC_QUORUM: true, RPC_PLAINTEXT: true } as const;
   const others = { REPUTATION_BOOK: true, REPUTATION_RPC_URLS: true } as const;
-  const rpc = schema.pick({ ...names, ...others }).safeParse(set).data;
+  const rpc = schema.pick({ ...names, ...others }).safeParse(environment).data;
   if (rpc === undefined) return [];
   const { RPC_URLS: urls, RPC_KEYS: keys = [], RPC_QUORUM: quorum = 1 } = rpc;
   const problems: string[] = [];
@@ -53,7 +55,7 @@ function rpcDisagreements(schema: Schema, set: Environment): string[] {
     problems.push(`RPC_QUORUM: expected ${most}, got ${quorum}`);
   }
   const { REPUTATION_BOOK: book, REPUTATION_RPC_URLS: bookUrls = [] } = rpc;
-  const needed = keysNeeded([...urls, ...bookUrls]);
+  const needed = countKeysNeeded([...urls, ...bookUrls]);
   if (keys.length !== needed) {
     const where = bookUrls.length === 0 ? "RPC_URLS" : "RPC_URLS and REPUTATION_RPC_URLS";
     problems.push(
@@ -66,7 +68,7 @@ function rpcDisagreements(schema: Schema, set: Environment): string[] {
     );
   }
   for (const [name, list] of Object.entries({ RPC_URLS: urls, REPUTATION_RPC_URLS: bookUrls })) {
-    const plain = rpc.RPC_PLAINTEXT === "allowed" ? -1 : list.findIndex(isPlainAbroad);
+    const plain = rpc.RPC_PLAINTEXT === "allowed" ? -1 : list.findIndex(isRemotePlaintext);
     if (plain < 0) continue;
     const remedy = "expected https, or RPC_PLAINTEXT=allowed";
     problems.push(`${name}: entry ${plain + 1} is plain http to another machine; ${remedy}`);
@@ -74,14 +76,14 @@ function rpcDisagreements(schema: Schema, set: Environment): string[] {
   return problems;
 }
 
-function tlsDisagreements(schema: Schema, set: Environment): string[] {
+function findTlsConflicts(schema: Schema, environment: Environment): string[] {
   const names = { TLS: true, TLS_CERT: true, TLS_KEY: true, CLIENT_CA: true } as const;
-  const tls = schema.pick(names).safeParse(set).data;
+  const tls = schema.pick(names).safeParse(environment).data;
   if (tls === undefined) return [];
   const { TLS, TLS_CERT, TLS_KEY, CLIENT_CA } = tls;
   if ((TLS_CERT === undefined) !== (TLS_KEY === undefined)) {
-    const [missing, given] = TLS_KEY === undefined ? ["KEY", "CERT"] : ["CERT", "KEY"];
-    return [`TLS_${missing}: not set; expected a file's path, as TLS_${given} is set`];
+    const [missing, present] = TLS_KEY === undefined ? ["KEY", "CERT"] : ["CERT", "KEY"];
+    return [`TLS_${missing}: not set; expected a file's path, as TLS_${present} is set`];
   }
   if (TLS !== undefined && TLS_CERT !== undefined) {
     return [`TLS: expected to be unset beside TLS_CERT and TLS_KEY, got ${TLS}`];
@@ -91,7 +93,7 @@ function tlsDisagreements(schema: Schema, set: Environment): string[] {
   }
   // With TLS off, a proxy in front of this node may handle TLS.
   if (TLS !== "attested" && TLS_CERT === undefined) return [];
-  const endpoint = schema.pick({ ENDPOINT: true }).safeParse(set).data?.ENDPOINT;
+  const endpoint = schema.pick({ ENDPOINT: true }).safeParse(environment).data?.ENDPOINT;
   if (endpoint === undefined || endpoint.startsWith("https:")) return [];
   const cause = TLS === undefined ? "TLS_CERT" : "TLS=attested";
   return [`ENDPOINT: expected an https URL, as ${cause} has this node speak TLS`];

@@ -5,7 +5,7 @@
  * secrets, and values that differ between members. Everything else is in the text that the compose hash covers. The
  * threat model describes what a hostile host can do with each of these.
  */
-export const leftToHost: readonly string[] = [
+export const hostSettableVariables: readonly string[] = [
   "ENDPOINT",
   "PEER_ENDPOINT",
   "GATEWAY_DOMAIN",
@@ -21,6 +21,6 @@ export const leftToHost: readonly string[] = [
  * @param allowedEnvs the variables that the measured text lets it set. Names that the node does not read count as well:
  * the text may pass them on under another name, and the program that starts the containers reads some itself.
  */
-export function wronglyLeftToHost(allowedEnvs: readonly string[]): readonly string[] {
-  return allowedEnvs.filter((name) => !leftToHost.includes(name));
+export function findForbiddenHostVariables(allowedEnvs: readonly string[]): readonly string[] {
+  return allowedEnvs.filter((name) => !hostSettableVariables.includes(name));
 }

@@ -14,11 +14,11 @@ const aliases: Readonly<Record<string, string>> = {
   WEB_PORT: "HTTP_PORT",
 };
 
-const bySource = "each source of events has its own";
-/** No aliases: these mean something else here, or would have the node pay for calls to a foreign contract. */
+const perSourcePrefix = "each source of events has its own";
+/** These are not aliases: they mean something else here, or would make the node pay for calls to a foreign contract. */
 const advice: Readonly<Record<string, string>> = {
-  START_BLOCK: `${bySource} \`startBlock\`, see docs/services.md`,
-  CONTRACT_ABI_PATH: `${bySource} \`abi\`, see docs/services.md`,
+  START_BLOCK: `${perSourcePrefix} \`startBlock\`, see docs/services.md`,
+  CONTRACT_ABI_PATH: `${perSourcePrefix} \`abi\`, see docs/services.md`,
   JOB_MANAGER_CONTRACT_ADDRESS:
     "`dstack-cluster job post` has the cluster follow its JobBook, see docs/jobs.md",
   ENABLE_EVENT_INDEXING: "events are followed unless SERVICES_OFF has `events`",
@@ -34,32 +34,33 @@ const advice: Readonly<Record<string, string>> = {
   BETANET_URL: "members relay by themselves, see docs/oblivious-requests.md",
 };
 
-export const otherNames: readonly string[] = [...Object.keys(aliases), ...Object.keys(advice)];
+export const foreignNames: readonly string[] = [...Object.keys(aliases), ...Object.keys(advice)];
 
 export type Translated = { readonly set: Environment; readonly warnings: readonly string[] };
 
 /**
- * Our own name wins. An alias with an unfit value is no error, as it may belong to another program: Kubernetes sets
- * API_PORT to a URL beside a service named `api`. Values are never repeated.
+ * Our own name wins. An alias with an invalid value is not an error, as it may belong to another program: Kubernetes
+ * sets API_PORT to a URL if there is a service named `api`. Values are never repeated.
  */
-export function withOwnNames(
-  given: Environment,
-  fits: (name: string, value: string) => boolean,
+export function resolveAliases(
+  environment: Environment,
+  isValid: (name: string, value: string) => boolean,
 ): Translated {
-  const set = { ...given };
+  const set = { ...environment };
   const warnings: string[] = [];
-  for (const [alias, own] of Object.entries(aliases)) {
-    const value = given[alias];
-    if (value === undefined || value === set[own]) continue;
-    if (set[own] !== undefined) warnings.push(`${alias}: ignored, as ${own} is set`);
-    else if (!fits(own, value)) warnings.push(`${alias}: ignored; expected a value for ${own}`);
+  for (const [alias, canonical] of Object.entries(aliases)) {
+    const value = environment[alias];
+    if (value === undefined || value === set[canonical]) continue;
+    if (set[canonical] !== undefined) warnings.push(`${alias}: ignored, as ${canonical} is set`);
+    else if (!isValid(canonical, value))
+      warnings.push(`${alias}: ignored; expected a value for ${canonical}`);
     else {
-      set[own] = value;
-      warnings.push(`${alias}: read as ${own}`);
+      set[canonical] = value;
+      warnings.push(`${alias}: read as ${canonical}`);
     }
   }
   for (const [name, instead] of Object.entries(advice)) {
-    if (given[name] !== undefined) warnings.push(`${name}: ignored; ${instead}`);
+    if (environment[name] !== undefined) warnings.push(`${name}: ignored; ${instead}`);
   }
   return { set, warnings };
 }
@@ -71,7 +72,7 @@ const options: Readonly<Record<string, string>> = {
 };
 
 /** The variables that a node's command line sets. They win over the environment. */
-export function variablesIn(args: readonly string[]): Translated {
+export function parseArguments(args: readonly string[]): Translated {
   const set: Record<string, string> = {};
   const warnings: string[] = [];
   const words = args.flatMap((arg) => /^(--[^=]+)=(.*)$/s.exec(arg)?.slice(1) ?? arg);

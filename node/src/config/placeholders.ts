@@ -6,16 +6,16 @@
 /** 20 bytes of lower-case hex each. */
 export type OwnIds = { readonly instanceId: string; readonly appId: string };
 
-const place = /\{(\w*)\}/g;
-const known = ["instanceId", "appId", "gatewayDomain"];
-/** As long as real ids, so that an address that is valid with these is valid with those. */
-const standIns: OwnIds = { instanceId: "1".repeat(40), appId: "2".repeat(40) };
+const placeholderPattern = /\{(\w*)\}/g;
+const knownPlaceholders = ["instanceId", "appId", "gatewayDomain"];
+/** As long as real ids, so that an address that is valid with these samples is also valid with real ids. */
+const sampleIds: OwnIds = { instanceId: "1".repeat(40), appId: "2".repeat(40) };
 
 export function hasPlaceholders(address: string): boolean {
-  return address.search(place) >= 0;
+  return address.search(placeholderPattern) >= 0;
 }
 
-export function addressWith(address: string, { instanceId, appId }: OwnIds): string {
+export function fillPlaceholders(address: string, { instanceId, appId }: OwnIds): string {
   return address.replaceAll("{instanceId}", instanceId).replaceAll("{appId}", appId);
 }
 
@@ -27,10 +27,10 @@ export function hostPattern(url: string): string {
 /** Reads an address with placeholders like `read`. Unknown placeholders are not checked here. */
 export function withPlaceholders(read: (value: string) => string | undefined) {
   return (value: string): string | undefined => {
-    const found = read(addressWith(value, standIns).replaceAll(place, "x"));
+    const found = read(fillPlaceholders(value, sampleIds).replaceAll(placeholderPattern, "x"));
     return found
-      ?.replaceAll(standIns.instanceId, "{instanceId}")
-      .replaceAll(standIns.appId, "{appId}");
+      ?.replaceAll(sampleIds.instanceId, "{instanceId}")
+      .replaceAll(sampleIds.appId, "{appId}");
   };
 }
 
@@ -49,17 +49,19 @@ export function withGatewayDomain(set: Environment): Environment {
 }
 
 /** The problems with placeholders that `withGatewayDomain` has not filled. */
-export function placeholderProblems(set: Environment): readonly string[] {
+export function findPlaceholderProblems(set: Environment): readonly string[] {
   const { GATEWAY_DOMAIN: domain } = set;
   return addresses.flatMap((name) => {
-    const names = new Set([...(set[name] ?? "").matchAll(place)].map(([, word = ""]) => word));
+    const names = new Set(
+      [...(set[name] ?? "").matchAll(placeholderPattern)].map(([, word = ""]) => word),
+    );
     return [...names].flatMap((word) => {
-      if (!known.includes(word)) {
-        const expected = known.map((one) => `{${one}}`).join(" or ");
+      if (!knownPlaceholders.includes(word)) {
+        const expected = knownPlaceholders.map((one) => `{${one}}`).join(" or ");
         return [`${name}: has {${word.slice(0, 32)}}, which nothing fills; expected ${expected}`];
       }
-      const isLacking = word === "gatewayDomain" && domain === undefined;
-      return isLacking
+      const isMissing = word === "gatewayDomain" && domain === undefined;
+      return isMissing
         ? [`GATEWAY_DOMAIN: not set; expected a domain, as ${name} has {${word}}`]
         : [];
     });

@@ -52,7 +52,7 @@ export function chooseQuotas(
   { containerBytes, machineBytes, heapLimitBytes, diskBytes }: Resources,
 ): Quotas {
   const memoryLimitBytes = Math.min(...[containerBytes, machineBytes].filter((bytes) => bytes > 0));
-  const problem = memoryQuotaProblem(
+  const problem = findMemoryQuotaProblem(
     config.storeMemoryQuotaBytes,
     memoryLimitBytes,
     heapLimitBytes,
@@ -84,7 +84,7 @@ export function chooseQuotas(
 }
 
 /** @returns why this memory quota is not safe; null if it is, or if none is set */
-export function memoryQuotaProblem(
+export function findMemoryQuotaProblem(
   quotaBytes: number | null,
   memoryLimitBytes: number,
   heapLimitBytes: number,
@@ -92,7 +92,7 @@ export function memoryQuotaProblem(
   const safeBytes = safeMemoryQuota(memoryLimitBytes, heapLimitBytes);
   if (quotaBytes === null || quotaBytes <= safeBytes) return null;
   const reason =
-    safeBytes === shareOf(heapLimitBytes)
+    safeBytes === heapQuotaBytes(heapLimitBytes)
       ? `JavaScript's heap is limited to ${formatMebibytes(heapLimitBytes)}, and must hold the store twice. ` +
         "Lower the quota, or raise that limit with more memory or with --max-old-space-size in NODE_OPTIONS"
       : `With ${formatMebibytes(memoryLimitBytes)} of memory, a larger store could get the node killed. ` +
@@ -103,7 +103,7 @@ export function memoryQuotaProblem(
 
 function safeMemoryQuota(memoryLimitBytes: number, heapLimitBytes: number): number {
   const byMemory = Math.floor((memoryLimitBytes - reservedBytes) / peakFactor);
-  return Math.min(shareOf(heapLimitBytes), Math.max(byMemory, quotaBytesMin));
+  return Math.min(heapQuotaBytes(heapLimitBytes), Math.max(byMemory, quotaBytesMin));
 }
 
 function chooseLogBytes(memoryLimitBytes: number): number {
@@ -111,6 +111,6 @@ function chooseLogBytes(memoryLimitBytes: number): number {
   return Math.min(most, Math.max(least, Math.floor((memoryLimitBytes - from) * share)));
 }
 
-function shareOf(heapLimitBytes: number): number {
+function heapQuotaBytes(heapLimitBytes: number): number {
   return Math.floor(heapLimitBytes * storeShareOfHeap);
 }

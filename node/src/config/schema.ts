@@ -13,7 +13,7 @@ import { mebibyte } from "./sizes.ts";
 import {
   oneOf,
   readAddress,
-  readAgent,
+  readAgentEndpoint,
   readAuthority,
   readCertificate,
   readDatabase,
@@ -47,7 +47,7 @@ export const schema = z.object({
   RPC_QUORUM: wholeNumber(1, 100).optional(),
   RPC_PLAINTEXT: oneOf(["refused", "allowed"]).default("refused"),
   CONTRACT_ADDRESS: text("an address, 0x and 40 hex digits", readAddress),
-  DSTACK_SIMULATOR_ENDPOINT: url("a socket's path or an http URL", readAgent).optional(),
+  DSTACK_SIMULATOR_ENDPOINT: url("a socket's path or an http URL", readAgentEndpoint).optional(),
   WALLET_SECRET: text("a file's path", (value) => value).optional(),
   ENDPOINT: url(
     "an http URL of a host name (letters, digits, dots, hyphens) or an IPv4 address, without a path",

@@ -2,7 +2,7 @@
 
 export type SharedPort = {
   readonly name: string;
-  /** The port of the entrances. */
+  /** The port on which the node listens for local programs. */
   readonly port: number;
   /** Where the program listens on 127.0.0.1. */
   readonly targetPort: number;
@@ -25,15 +25,15 @@ export function readSharedPorts(value: string): readonly SharedPort[] | undefine
     if (name === undefined || !reached.every(isPort)) return [];
     return { name, port: Number(port), targetPort: Number(target), addsSlot };
   });
-  const isEachOnce = new Set(ports.map(({ port }) => port)).size === entries.length;
-  return isEachOnce && ports.length <= sharedPortsMax ? ports : undefined;
+  const arePortsUnique = new Set(ports.map(({ port }) => port)).size === entries.length;
+  return arePortsUnique && ports.length <= sharedPortsMax ? ports : undefined;
 }
 
-/** Refuses 127.0.0, where an entrance would be its own exit. */
+/** Refuses 127.0.0, where a shared port would forward to itself. */
 export function readLoopbackNetwork(value: string): string | undefined {
   const [, ...numbers] = /^127\.(0|[1-9][0-9]{0,2})\.(0|[1-9][0-9]{0,2})$/.exec(value) ?? [];
-  const isOne = numbers.length > 0 && numbers.every((number) => Number(number) <= 255);
-  return isOne && !["127.0.0", "127.255.255"].includes(value) ? value : undefined;
+  const isValid = numbers.length > 0 && numbers.every((number) => Number(number) <= 255);
+  return isValid && !["127.0.0", "127.255.255"].includes(value) ? value : undefined;
 }
 
 export const frontPortsMax = 100;
@@ -41,8 +41,8 @@ export const frontPortsMax = 100;
 export function readPortRange(value: string): { first: number; last: number } | undefined {
   const [, from, to = from] = /^([0-9]{1,5})(?:-([0-9]{1,5}))?$/.exec(value) ?? [];
   const [first, last] = [Number(from), Number(to)];
-  const isOne = isPort(first) && isPort(last) && last >= first && last - first < frontPortsMax;
-  return isOne ? { first, last } : undefined;
+  const isValid = isPort(first) && isPort(last) && last >= first && last - first < frontPortsMax;
+  return isValid ? { first, last } : undefined;
 }
 
 export function hasStreams(config: {

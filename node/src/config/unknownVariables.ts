@@ -17,7 +17,7 @@ export type UnknownVariables = {
 };
 
 /** Without this check, a mistyped name would silently leave the default in force. */
-export function unknownVariables(
+export function findUnknownVariables(
   names: readonly string[],
   known: readonly string[],
 ): UnknownVariables {
@@ -33,8 +33,8 @@ export function unknownVariables(
       .reduce((best, other) => (other.distance < best.distance ? other : best));
     const isOwn = ownPrefixes.test(upper);
     if (nearest.distance > typingErrorsMax(nearest.candidate) && !isOwn) continue;
-    const sentence = `${name}: unknown variable; did you mean ${nearest.candidate}?`;
-    (isOwn ? problems : warnings).push(sentence);
+    const message = `${name}: unknown variable; did you mean ${nearest.candidate}?`;
+    (isOwn ? problems : warnings).push(message);
   }
   return { problems, warnings };
 }

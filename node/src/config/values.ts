@@ -3,12 +3,12 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { z } from "zod";
-import { pemIn } from "../textFile.ts";
+import { extractPem } from "../textFile.ts";
 import { formatMebibytes, readSize } from "./sizes.ts";
 
 /** @param read returns undefined for an unexpected value */
 export function text<Value>(expected: string, read: (value: string) => Value | undefined) {
-  return variable(expected, read, (value) => `, got ${shown(value)}`);
+  return variable(expected, read, (value) => `, got ${quoteValue(value)}`);
 }
 
 export function url<Value>(expected: string, read: (value: string) => Value | undefined) {
@@ -41,17 +41,17 @@ export function oneOf<const Value extends string>(values: readonly Value[]) {
 function variable<Value>(
   expected: string,
   read: (value: string) => Value | undefined,
-  got: (value: string) => string,
+  describeValue: (value: string) => string,
 ) {
   return z.string({ error: `not set; expected ${expected}` }).transform((value, context) => {
     const found = read(value);
     if (found !== undefined) return found;
-    context.addIssue({ code: "custom", message: `expected ${expected}${got(value)}` });
+    context.addIssue({ code: "custom", message: `expected ${expected}${describeValue(value)}` });
     return z.NEVER;
   });
 }
 
-function shown(value: string): string {
+function quoteValue(value: string): string {
   const quoted = JSON.stringify(value);
   return quoted.length <= 64 ? quoted : `${quoted.slice(0, 60)}…`;
 }
@@ -62,9 +62,9 @@ export function readUrl(value: string): string | undefined {
 }
 
 /** Checks every part, because the driver's error would show a value that it cannot read. */
-export function readDatabase(given: string): string | undefined {
+export function readDatabase(input: string): string | undefined {
   // SQLAlchemy names its driver in the scheme, and asyncpg calls `sslmode` `ssl`.
-  const value = given
+  const value = input
     .replace(/^(postgres(?:ql)?)\+\w+:/, "$1:")
     .replace(/([?&])ssl=(?=disable|allow|prefer|require|verify-)/, "$1sslmode=");
   const parsed = URL.parse(value);
@@ -131,7 +131,7 @@ export function readNetworks(value: string): readonly string[] | undefined {
   return networks.every(isNetwork) ? networks : undefined;
 }
 
-export function readAgent(value: string): string | undefined {
+export function readAgentEndpoint(value: string): string | undefined {
   return /^[./]/.test(value) ? value : readUrl(value);
 }
 
@@ -157,7 +157,7 @@ export function readAuthority(value: string): string | undefined {
 /** @returns PEM. A line in a settings file cannot contain line breaks, so the value may also be base64 alone. */
 export function readCertificate(value: string): string | undefined {
   try {
-    const pem = pemIn(Buffer.from(value, value.includes("-BEGIN ") ? "utf8" : "base64"));
+    const pem = extractPem(Buffer.from(value, value.includes("-BEGIN ") ? "utf8" : "base64"));
     // Several blocks are refused, since only the first would be used.
     return pem === new X509Certificate(pem).toString() ? pem : undefined;
   } catch {

@@ -26,18 +26,19 @@ export type EndpointsProbed = {
   readonly kind: "endpoints-probed";
   /** The leader, if its endpoint has not responded for too long. */
   readonly unreachableLeader: MemberId | null;
-  /** For how long it has not. */
+  /** How long the leader's endpoint has been unresponsive. */
   readonly unreachableMs: number;
   readonly reachable: readonly MemberId[];
 };
 /** Messages can now reach this boot, until it is `disconnected`. */
 export type Connected = { readonly kind: "connected"; readonly boot: Boot };
 export type Disconnected = { readonly kind: "disconnected"; readonly boot: Boot };
-/**
- * Whether a connected boot answers messages from this one. It may be heard
- * without hearing anyone itself.
- */
-export type Answers = { readonly kind: "answers"; readonly boot: Boot; readonly answers: boolean };
+/** Whether a connected boot responds to messages from this one. It may be able to send while it receives nothing. */
+export type ResponsivenessChanged = {
+  readonly kind: "answers";
+  readonly boot: Boot;
+  readonly answers: boolean;
+};
 export type Received = {
   readonly kind: "received";
   readonly from: Boot;
@@ -64,7 +65,7 @@ export type StateCaptured = {
   readonly index: number;
   readonly state: Uint8Array;
 };
-/** The outcome of `fetch-files` for this very state. If it is whole, all its files are durable here. */
+/** The outcome of `fetch-files` for exactly this state. If `isWhole`, all its files are durable here. */
 export type FilesFetched = {
   readonly kind: "files-fetched";
   readonly state: Uint8Array;
@@ -105,7 +106,7 @@ export type Input =
   | EndpointsProbed
   | Connected
   | Disconnected
-  | Answers
+  | ResponsivenessChanged
   | Received
   | Propose
   | Read

@@ -15,7 +15,7 @@ export type AddedFields = {
 };
 
 export type AddedFieldsContext = {
-  node(): AnsweringNode;
+  node(): RespondingNode;
   /** When this member last heard from the leader, in ms since the Unix epoch; null if it knows no leader. */
   leaderHeardAtMs(): number | null;
   /**
@@ -28,7 +28,7 @@ export type AddedFieldsContext = {
 };
 
 /** The member that answers. null means not known yet. */
-export type AnsweringNode = {
+export type RespondingNode = {
   readonly instanceId: string | null;
   readonly wallet: string | null;
   readonly isLeader: boolean;

@@ -2,18 +2,18 @@
  * An alias is another route to a call, for clients that know the call by that route. It also says how their fields
  * translate to the call's own. Names in snake_case are accepted at a call's own route too.
  *
- * The leader translates commands itself, from what the client sent: so a signature over that counts for nothing else.
+ * The leader translates commands itself, from what the client sent: so a signature over the request is valid only for that request.
  */
 import type { z } from "zod";
 import { quoted } from "../errors.ts";
 import type { AnyService, Call } from "./anyService.ts";
-import { type Described, describe, readAs } from "./expected.ts";
+import { type JsonSchema, parseInput, toJsonSchema } from "./expected.ts";
 import { isRefusal, refuse } from "./refusal.ts";
 
 /** The parameters of a query, or the fields of a body. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-export type Meaning = {
+export type AliasTarget = {
   /** The call's own route, such as "GET /lots/:id". */
   readonly to: string;
   /** Maps the clients' names of fields to the call's own. */
@@ -22,40 +22,40 @@ export type Meaning = {
   readonly defaults?: Fields;
   /** Converts the values of fields that the clients count in another unit, by the clients' names. */
   readonly values?: Readonly<
-    Record<string, { readonly unit: string; convert(given: unknown): unknown }>
+    Record<string, { readonly unit: string; convert(input: unknown): unknown }>
   >;
-  /** For a query: turns its answer into the one that the clients expect. */
-  readonly answer?: (own: never) => unknown;
-  /** The meaning instead of this one if the request has none of these fields. */
-  readonly lacking?: readonly [fields: readonly string[], Meaning];
+  /** For a query: turns its response into the one that the clients expect. */
+  readonly mapResponse?: (own: never) => unknown;
+  /** The target to use instead if the request has none of these fields. */
+  readonly fallback?: readonly [fields: readonly string[], AliasTarget];
 };
 /** The body's field `by` selects the call. The call itself does not get that field. */
-export type Choice = {
+export type AliasChoice = {
   readonly by: string;
-  readonly each: Readonly<Record<string, Meaning>>;
-  /** The meaning of a body without that field. */
-  readonly otherwise?: Meaning;
+  readonly each: Readonly<Record<string, AliasTarget>>;
+  /** The target for a body without that field. */
+  readonly otherwise?: AliasTarget;
 };
 
 /** `route`: such as "GET /api/lots/:id". */
-export type Alias = { readonly route: string } & (Meaning | Choice);
+export type Alias = { readonly route: string } & (AliasTarget | AliasChoice);
 
 /** @throws Refusal if the field `by` selects no call */
-export function meaningOf(alias: Alias, given: unknown): Meaning {
-  if ("to" in alias) return chosenBy(alias, given);
-  const choice = isFields(given) ? given[alias.by] : undefined;
+export function resolveAlias(alias: Alias, input: unknown): AliasTarget {
+  if ("to" in alias) return selectTarget(alias, input);
+  const choice = isFields(input) ? input[alias.by] : undefined;
   if (choice === undefined && alias.otherwise !== undefined) return alias.otherwise;
   // A plain object would also find `constructor` and the like.
-  const meaning = new Map<unknown, Meaning>(Object.entries(alias.each)).get(choice);
-  if (meaning !== undefined) return chosenBy(meaning, given);
+  const target = new Map<unknown, AliasTarget>(Object.entries(alias.each)).get(choice);
+  if (target !== undefined) return selectTarget(target, input);
   const detail = `${alias.by}: expected ${Object.keys(alias.each).join(", ")}; got ${quoted(choice)}`;
   return refuse(409, `${alias.by}.unreachable`, { detail });
 }
 
-function chosenBy(meaning: Meaning, given: unknown): Meaning {
-  if (meaning.lacking === undefined) return meaning;
-  const [fields, other] = meaning.lacking;
-  return isFields(given) && fields.some((name) => Object.hasOwn(given, name)) ? meaning : other;
+function selectTarget(target: AliasTarget, input: unknown): AliasTarget {
+  if (target.fallback === undefined) return target;
+  const [fields, other] = target.fallback;
+  return isFields(input) && fields.some((name) => Object.hasOwn(input, name)) ? target : other;
 }
 
 /**
@@ -64,16 +64,20 @@ function chosenBy(meaning: Meaning, given: unknown): Meaning {
  *
  * @throws Refusal if one field has two names: their order would decide, and no signature covers that
  */
-export function translated(alias: Alias, schema: z.ZodType | undefined, given: unknown): unknown {
-  const { names = {}, defaults = {}, values = {} } = meaningOf(alias, given);
-  if (given !== undefined && !isFields(given)) return given;
-  const expected = (schema === undefined ? null : namesOf(schema)) ?? nameless;
+export function translateFields(
+  alias: Alias,
+  schema: z.ZodType | undefined,
+  input: unknown,
+): unknown {
+  const { names = {}, defaults = {}, values = {} } = resolveAlias(alias, input);
+  if (input !== undefined && !isFields(input)) return input;
+  const expected = (schema === undefined ? null : getFieldNames(schema)) ?? noFieldNames;
   const others = Object.entries(names);
   const known = new Map([...expected.known, ...others.map(inSnakeCase), ...others]);
   const without = "to" in alias ? undefined : alias.by;
-  const own = inOwnNames({ ...expected, known }, given ?? {}, without) as Fields;
+  const own = renameFields({ ...expected, known }, input ?? {}, without) as Fields;
   const converted = Object.entries(values).flatMap(([name, { convert }]) => {
-    const value = given?.[name] ?? given?.[snakeCase(name)];
+    const value = input?.[name] ?? input?.[snakeCase(name)];
     return value === undefined ? [] : [[names[name] ?? name, convert(value)] as const];
   });
   const all = { ...defaults, ...own, ...Object.fromEntries(converted) };
@@ -90,23 +94,23 @@ export function alsoNamed<Schema extends z.ZodType>(name: string, schema: Schema
   return described;
 }
 
-export const otherNameOf = (schema: z.ZodType): string | undefined => otherNames.get(schema);
+export const findOtherName = (schema: z.ZodType): string | undefined => otherNames.get(schema);
 
-/** Like `readAs`, but what the schema refuses is read once more with its names in snake_case translated. */
-export function readInAnyCase(schema: z.ZodType, part: string, given: unknown) {
-  const read = readAs(schema, part, given);
+/** Like `parseInput`, but what the schema refuses is read once more with its names in snake_case translated. */
+export function readInAnyCase(schema: z.ZodType, part: string, input: unknown) {
+  const read = parseInput(schema, part, input);
   if ("data" in read) return read;
-  const meant = fromSnakeCase(schema, given);
-  return meant === given ? read : readAs(schema, part, meant);
+  const renamed = fromSnakeCase(schema, input);
+  return renamed === input ? read : parseInput(schema, part, renamed);
 }
 
-/** @returns `given` itself if it has no name to translate, or one field twice: then the schema says what is wrong */
-export function fromSnakeCase(schema: z.ZodType, given: unknown): unknown {
+/** @returns `input` itself if it has no name to translate, or one field twice: then the schema says what is wrong */
+export function fromSnakeCase(schema: z.ZodType, input: unknown): unknown {
   try {
-    return inOwnNames(namesOf(schema), given);
+    return renameFields(getFieldNames(schema), input);
   } catch (error) {
     if (!isRefusal(error)) throw error;
-    return given;
+    return input;
   }
 }
 
@@ -116,7 +120,7 @@ export type FindCommand = (
   body: unknown,
 ) => { readonly call: Call; readonly body: unknown };
 
-export function commandsOf({ calls }: AnyService, aliases: readonly Alias[]): FindCommand {
+export function createCommandFinder({ calls }: AnyService, aliases: readonly Alias[]): FindCommand {
   const commands = new Map(
     calls.filter(({ kind }) => kind === "command").map((call) => [call.route, call]),
   );
@@ -125,29 +129,32 @@ export function commandsOf({ calls }: AnyService, aliases: readonly Alias[]): Fi
     const own = commands.get(route);
     if (own !== undefined) return { call: own, body };
     const alias = others.get(route);
-    const call = alias && commands.get(meaningOf(alias, body).to);
+    const call = alias && commands.get(resolveAlias(alias, body).to);
     if (call === undefined) return refuse(404, "call.unknown", { detail: `no ${route} here` });
-    return { call, body: translated(alias as Alias, call.options.body, body) };
+    return { call, body: translateFields(alias as Alias, call.options.body, body) };
   };
 }
 
 /** The names of a schema's fields. null if it has none. */
-type Names = {
+type FieldNames = {
   /** The schema's own names, also by their snake_case forms. */
   readonly known: ReadonlyMap<string, string>;
   /** The names inside each field. */
-  readonly inner: ReadonlyMap<string, Names | null>;
+  readonly inner: ReadonlyMap<string, FieldNames | null>;
   /** The names inside fields whose own names clients choose. */
-  readonly others: Names;
+  readonly others: FieldNames;
   /** Whether clients may choose names of fields. */
   readonly isOpen: boolean;
-  readonly items: Names;
+  readonly items: FieldNames;
   readonly itemsMax: number;
 } | null;
-/** The schema would refuse even one. To translate and to name 100,000 of them would hold up the node. */
+/**
+ * Maximum number of unknown fields to translate. The schema refuses even one, and translating and listing 100,000 would
+ * block the node.
+ */
 const unknownMax = 100;
 
-const nameless = {
+const noFieldNames = {
   known: new Map(),
   inner: new Map(),
   others: null,
@@ -157,24 +164,24 @@ const nameless = {
 };
 
 /** Cached per schema, because anybody may send hundreds of thousands of fields. */
-const namesKnown = new WeakMap<z.ZodType, Names>();
+const fieldNamesCache = new WeakMap<z.ZodType, FieldNames>();
 
-function namesOf(schema: z.ZodType): Names {
-  const known = namesKnown.get(schema);
+function getFieldNames(schema: z.ZodType): FieldNames {
+  const known = fieldNamesCache.get(schema);
   if (known !== undefined) return known;
-  const made = namesIn([describe(schema)]);
-  namesKnown.set(schema, made);
-  return made;
+  const fieldNames = collectFieldNames([toJsonSchema(schema)]);
+  fieldNamesCache.set(schema, fieldNames);
+  return fieldNames;
 }
 
-function namesIn(schemas: readonly unknown[]): Names {
-  const variants = schemas.filter(isSchema).flatMap(variantsOf);
+function collectFieldNames(schemas: readonly unknown[]): FieldNames {
+  const variants = schemas.filter(isSchema).flatMap(listVariants);
   const properties = variants.flatMap((variant) => Object.entries(variant.properties ?? {}));
   const own = [...new Set(properties.map(([name]) => name))];
   const inner = own.map((name) => {
     return [
       name,
-      namesIn(properties.filter(([key]) => key === name).map(([, property]) => property)),
+      collectFieldNames(properties.filter(([key]) => key === name).map(([, property]) => property)),
     ] as const;
   });
   const others = variants.flatMap(({ additionalProperties: additional }) => additional || []);
@@ -184,60 +191,61 @@ function namesIn(schemas: readonly unknown[]): Names {
   );
   const names = {
     // If two are the same, the later one counts.
-    known: new Map([...own.map(twice).map(inSnakeCase), ...own.map(twice)]),
+    known: new Map([...own.map(toIdentityEntry).map(inSnakeCase), ...own.map(toIdentityEntry)]),
     inner: new Map(inner),
-    others: others.length === 0 ? null : namesIn(others),
+    others: others.length === 0 ? null : collectFieldNames(others),
     isOpen: others.length > 0,
-    items: items.length === 0 ? null : namesIn(items),
+    items: items.length === 0 ? null : collectFieldNames(items),
     itemsMax: Math.max(0, ...lengths),
   };
   return own.length === 0 && names.others === null && names.items === null ? null : names;
 }
 
-const twice = (name: string) => [name, name] as const;
+const toIdentityEntry = (name: string) => [name, name] as const;
 
 /**
- * @param without a field to leave out: it selects the call, and is no part of the body
- * @returns `given` itself if nothing in it changes
+ * @param without a field to leave out: it selects the call, and is not part of the body
+ * @returns `input` itself if nothing in it changes
  */
-function inOwnNames(names: Names, given: unknown, without?: string): unknown {
-  if (names === null || typeof given !== "object" || given === null) return given;
+function renameFields(names: FieldNames, input: unknown, without?: string): unknown {
+  if (names === null || typeof input !== "object" || input === null) return input;
   const { known, inner, others, items } = names;
-  if (Array.isArray(given)) {
+  if (Array.isArray(input)) {
     // Too many items: the schema refuses the list.
-    if (items === null || given.length > names.itemsMax) return given;
-    const list = given.map((one) => inOwnNames(items, one));
-    return list.every((one, at) => one === given[at]) ? given : list;
+    if (items === null || input.length > names.itemsMax) return input;
+    const list = input.map((one) => renameFields(items, one));
+    return list.every((one, at) => one === input[at]) ? input : list;
   }
   let [unknown, isSame] = [0, without === undefined];
-  const givenNames = new Map<string, string>();
+  const inputNames = new Map<string, string>();
   const entries: [string, unknown][] = [];
-  for (const name of Object.keys(given)) {
+  for (const name of Object.keys(input)) {
     if (name === without) continue;
     const own = known.get(name);
     if (own === undefined && !names.isOpen) unknown += 1;
     if (unknown > unknownMax)
-      tell(`more than ${unknownMax} unknown fields, such as ${quoted(name)}`);
-    const other = givenNames.get(own ?? name);
-    if (other !== undefined) tell(`${other} and ${name} are the same: expected one of them`);
-    givenNames.set(own ?? name, name);
-    const value = (given as Fields)[name];
-    const meant = inOwnNames(inner.get(own ?? name) ?? others, value);
-    isSame &&= meant === value && (own ?? name) === name;
-    entries.push([own ?? name, meant]);
+      refuseInvalid(`more than ${unknownMax} unknown fields, such as ${quoted(name)}`);
+    const other = inputNames.get(own ?? name);
+    if (other !== undefined)
+      refuseInvalid(`${other} and ${name} are the same: expected one of them`);
+    inputNames.set(own ?? name, name);
+    const value = (input as Fields)[name];
+    const renamed = renameFields(inner.get(own ?? name) ?? others, value);
+    isSame &&= renamed === value && (own ?? name) === name;
+    entries.push([own ?? name, renamed]);
   }
-  return isSame ? given : Object.fromEntries(entries);
+  return isSame ? input : Object.fromEntries(entries);
 }
 
-const tell = (detail: string): never => refuse(400, "request.invalid", { detail });
+const refuseInvalid = (detail: string): never => refuse(400, "request.invalid", { detail });
 
-function variantsOf(schema: Described): readonly Described[] {
+function listVariants(schema: JsonSchema): readonly JsonSchema[] {
   const inner = [schema.anyOf, schema.oneOf, schema.allOf].flatMap((each) => each ?? []);
-  return [schema, ...inner.filter(isSchema).flatMap(variantsOf)];
+  return [schema, ...inner.filter(isSchema).flatMap(listVariants)];
 }
 
 /** Tells whether this is a schema object. `true` and `false` are schemas too: they accept any value, and none. */
-function isSchema(schema: unknown): schema is Described {
+function isSchema(schema: unknown): schema is JsonSchema {
   return typeof schema === "object" && schema !== null && !Array.isArray(schema);
 }
 

@@ -5,7 +5,7 @@ import type { CallOptions, ServiceOptions } from "./declarations.ts";
 import type { Fields } from "./tables.ts";
 
 /** The argument of an author's function. Its type follows from the schemas beside the function. */
-// biome-ignore lint/suspicious/noExplicitAny: of each declaration it is another type
+// biome-ignore lint/suspicious/noExplicitAny: the type differs for each declaration
 type AnyContext = any;
 
 export type AnyService = {

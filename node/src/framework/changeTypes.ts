@@ -4,13 +4,13 @@ import type { Fields, Table } from "./tables.ts";
 /** The latest version of each changed row, at most once. */
 export type Changed<Of extends Fields> = {
   readonly changes: readonly Change<Of>[];
-  readonly reached: Reached;
+  readonly reached: ChangeCursor;
   /** Whether nothing more was there. If not, ask again at once, even if `changes` is empty: others write as well. */
   readonly isNewest: boolean;
 };
 
 /** How far a copy has come. It is stored with the copy. */
-export type Reached = {
+export type ChangeCursor = {
   /** The copy has every change up to this revision. */
   readonly revision: number;
   /** The next key to read, while there are rows that the copy has never had. */

@@ -1,27 +1,32 @@
 /** The context of a command: its place in the log, the service's own tables, and ways to start timers and effects. */
-import type { Place } from "../stateMachine/transaction.ts";
-import { type Bytes, bytesOf, only } from "../store/bytes.ts";
+import type { EntryPosition } from "../stateMachine/transaction.ts";
+import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
 import type { Cluster } from "./declarations.ts";
 import type { Draft } from "./draft.ts";
-import { type Duty, dutyAt, newDuty } from "./duties.ts";
+import { createDuty, type Duty, findDraftDuty } from "./duties.ts";
 import type { Effect, Timer } from "./service.ts";
-import { placeOf, rowsOf, singleOf, type WritableCells } from "./tables.ts";
+import {
+  createTableAccessor,
+  createValueAccessor,
+  fieldKey,
+  type WritableCells,
+} from "./tables.ts";
 
 type Host = {
   readonly leader: () => string | null;
   readonly cluster: () => Cluster;
 };
 
-export function contextOf(
+export function createCommandContext(
   service: AnyService,
-  { draft, place }: { readonly draft: Draft; readonly place: Place },
+  { draft, place }: { readonly draft: Draft; readonly place: EntryPosition },
   host: Host,
 ): object {
   let duties = 0;
-  const remember = (duty: Omit<Duty, "id">): string => {
+  const addDuty = (duty: Omit<Duty, "id">): string => {
     duties += 1;
-    return newDuty(draft, duty, `${digits(place.index, 16)}-${digits(duties, 6)}`);
+    return createDuty(draft, duty, `${padDigits(place.index, 16)}-${padDigits(duties, 6)}`);
   };
   const context = {
     now: place.timeMs,
@@ -30,7 +35,7 @@ export function contextOf(
     leader: host.leader(),
     cluster: host.cluster(),
     run: <Input>({ effect, schema }: Effect<Input>, input: Input) =>
-      remember({
+      addDuty({
         kind: "effect",
         service: service.name,
         name: effect,
@@ -42,7 +47,7 @@ export function contextOf(
       { service: definition, timer, schema }: Timer<Input>,
       input: Input,
     ) =>
-      remember({
+      addDuty({
         kind: "timer",
         service: definition,
         name: timer,
@@ -51,38 +56,38 @@ export function contextOf(
       }),
     attempt: <Result>(part: () => Result) => draft.attempt(part),
     cancel(id: string) {
-      const duty = dutyAt(draft, "timer", id);
+      const duty = findDraftDuty(draft, "timer", id);
       if (duty?.service !== service.name) return false;
-      draft.delete("system", only(duty.key));
+      draft.delete("system", singleKey(duty.key));
       return true;
     },
   };
-  return Object.assign(context, fieldsOn(service, cellsOf(draft)));
+  return Object.assign(context, bindFields(service, createDraftCells(draft)));
 }
 
 /** Pads numbers to one length, so that their texts sort like the numbers. */
-const digits = (value: number, length: number) => String(value).padStart(length, "0");
+const padDigits = (value: number, length: number) => String(value).padStart(length, "0");
 
-export function fieldsOn({ name, fields }: AnyService, cells: WritableCells): object {
+export function bindFields({ name, fields }: AnyService, cells: WritableCells): object {
   const entries = Object.entries(fields).map(([field, declared]) => {
-    const place = placeOf(name, field, declared);
-    const on = declared.kind === "table" ? rowsOf : singleOf;
-    return [field, on(place, declared, cells)] as const;
+    const place = fieldKey(name, field, declared);
+    const bind = declared.kind === "table" ? createTableAccessor : createValueAccessor;
+    return [field, bind(place, declared, cells)] as const;
   });
   return Object.fromEntries(entries);
 }
 
-function cellsOf(draft: Draft): WritableCells {
+function createDraftCells(draft: Draft): WritableCells {
   return {
     get: (key) => draft.get("data", key)?.value ?? null,
-    page(interval, most) {
+    page(interval, limit) {
       const page: { key: Bytes; value: Bytes }[] = [];
       draft.visit("data", interval, ({ key, value }) => {
-        return page.push({ key, value: value ?? bytesOf("") }) < most;
+        return page.push({ key, value: value ?? toBytes("") }) < limit;
       });
       return page;
     },
     put: (key, value) => draft.put("data", key, value),
-    delete: (key) => draft.delete("data", only(key)) > 0,
+    delete: (key) => draft.delete("data", singleKey(key)) > 0,
   };
 }

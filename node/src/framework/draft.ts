@@ -5,73 +5,76 @@
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
 import { entryBytesMax } from "../stateMachine/limits.ts";
 import type { Transaction } from "../stateMachine/transaction.ts";
-import { after, type Bytes, type Interval, only } from "../store/bytes.ts";
+import { type Bytes, type Interval, keyAfter, singleKey } from "../store/bytes.ts";
 import { emptyRuns, find, insert, type SortedRuns, visitFrom } from "../store/sortedRuns.ts";
-import { roomOf, type SpaceName } from "../store/writes.ts";
+import { estimateWriteSize, type SpaceName } from "../store/writes.ts";
 
 /** `value` is null if it was deleted. */
-type Held = { readonly key: Bytes; readonly value: Bytes | null };
+type DraftEntry = { readonly key: Bytes; readonly value: Bytes | null };
 
 export type Draft = {
-  get(space: SpaceName, key: Bytes): Pick<Held, "value"> | null;
+  get(space: SpaceName, key: Bytes): Pick<DraftEntry, "value"> | null;
   /** Visits keys in order, until `visit` returns false. Nothing may be written meanwhile. */
-  visit(space: SpaceName, interval: Interval, visit: (held: Held) => boolean): void;
+  visit(space: SpaceName, interval: Interval, visit: (entry: DraftEntry) => boolean): void;
   /** @throws EtcdError writesTooLarge */
   put(space: SpaceName, key: Bytes, value: Bytes): void;
   /** @returns how many keys there were */
   delete(space: SpaceName, interval: Interval): number;
-  /** If `part` throws, its writes are taken back. Earlier writes stay. */
+  /** If `part` throws, its writes are rolled back. Earlier writes stay. */
   attempt<Result>(part: () => Result): Result;
 };
 
 /** @param owner the service's name, for errors in code that goes on after its command has ended */
-export function draftOn(
+export function createDraft(
   transaction: Transaction,
   owner: string,
 ): { readonly draft: Draft; write(): void; end(): void } {
-  const own = { data: emptyRuns<Held>(), system: emptyRuns<Held>() };
-  const writes: (Held & { readonly space: SpaceName })[] = [];
-  let [bytes, isOver] = [0, false];
+  const overlay = { data: emptyRuns<DraftEntry>(), system: emptyRuns<DraftEntry>() };
+  const writes: (DraftEntry & { readonly space: SpaceName })[] = [];
+  let [bytes, hasEnded] = [0, false];
 
-  function requireGoing(): void {
-    if (isOver) throw new Error(`${owner}: a command has ended, and what it left behind goes on`);
+  function requireActive(): void {
+    if (hasEnded)
+      throw new Error(`${owner}: a command has ended, but its code still uses the tables`);
   }
 
   /** Checked again at the end, in case the service's code caught the first error. */
-  function requireRoom(): void {
+  function requireWithinSizeLimit(): void {
     if (bytes > entryBytesMax) throw new EtcdError("writesTooLarge");
   }
 
-  function note(space: SpaceName, held: Held): void {
-    requireGoing();
-    const { key, value } = held;
+  function recordWrite(space: SpaceName, entry: DraftEntry): void {
+    requireActive();
+    const { key, value } = entry;
     const written = { space, key, lease: "" as Bytes, salt: "" as Bytes };
-    bytes += roomOf(
-      value === null ? { kind: "delete", space, ...only(key) } : { kind: "put", ...written, value },
+    bytes += estimateWriteSize(
+      value === null
+        ? { kind: "delete", space, ...singleKey(key) }
+        : { kind: "put", ...written, value },
     );
-    requireRoom();
-    insert(own[space], held);
-    writes.push({ space, ...held });
+    requireWithinSizeLimit();
+    insert(overlay[space], entry);
+    writes.push({ space, ...entry });
   }
 
   const draft: Draft = {
     get(space, key) {
-      requireGoing();
-      const written = find(own[space], key);
+      requireActive();
+      const written = find(overlay[space], key);
       if (written === null) return transaction.get(space, key);
       return written.value === null ? null : written;
     },
     visit(space, interval, visit) {
-      requireGoing();
-      visitBoth(own[space], interval, visit, (visitStored) =>
+      requireActive();
+      visitMerged(overlay[space], interval, visit, (visitStored) =>
         transaction.visit(space, interval, visitStored),
       );
     },
-    put: (space, key, value) => note(space, { key, value }),
+    put: (space, key, value) => recordWrite(space, { key, value }),
     delete(space, interval) {
       const found: Bytes[] = [];
       draft.visit(space, interval, ({ key }) => found.push(key) > 0);
-      for (const key of found) note(space, { key, value: null });
+      for (const key of found) recordWrite(space, { key, value: null });
       return found.length;
     },
     attempt(part) {
@@ -80,8 +83,8 @@ export function draftOn(
         return part();
       } catch (error) {
         [writes.length, bytes] = [before.count, before.bytes];
-        [own.data, own.system] = [emptyRuns(), emptyRuns()];
-        for (const { space, ...held } of writes) insert(own[space], held);
+        [overlay.data, overlay.system] = [emptyRuns(), emptyRuns()];
+        for (const { space, ...entry } of writes) insert(overlay[space], entry);
         throw error;
       }
     },
@@ -89,49 +92,49 @@ export function draftOn(
   return {
     draft,
     write() {
-      requireRoom();
+      requireWithinSizeLimit();
       for (const { space, key, value } of writes) {
-        if (value === null) transaction.delete(space, only(key));
+        if (value === null) transaction.delete(space, singleKey(key));
         else transaction.put(space, key, value);
       }
     },
     end() {
-      isOver = true;
+      hasEnded = true;
     },
   };
 }
 
 /** Visits stored and newly written keys in one order. A new write hides the stored value. */
-function visitBoth(
-  own: SortedRuns<Held>,
+function visitMerged(
+  overlay: SortedRuns<DraftEntry>,
   { from, to }: Interval,
-  visit: (held: Held) => boolean,
-  visitStored: (visit: (held: Held) => boolean) => void,
+  visit: (entry: DraftEntry) => boolean,
+  visitStored: (visit: (entry: DraftEntry) => boolean) => void,
 ): void {
-  let next = firstFrom(own, from);
-  let goesOn = true;
+  let next = firstFrom(overlay, from);
+  let shouldContinue = true;
 
   /** @param end null for no end */
-  function visitOwn(end: Bytes | null): void {
-    while (goesOn && next !== null && (end === null || next.key < end)) {
-      const held = next;
-      next = firstFrom(own, after(held.key));
-      if (held.value !== null) goesOn = visit(held);
+  function visitOverlay(end: Bytes | null): void {
+    while (shouldContinue && next !== null && (end === null || next.key < end)) {
+      const entry = next;
+      next = firstFrom(overlay, keyAfter(entry.key));
+      if (entry.value !== null) shouldContinue = visit(entry);
     }
   }
 
-  visitStored((held) => {
-    visitOwn(held.key);
-    if (goesOn && next?.key !== held.key) goesOn = visit(held);
-    return goesOn;
+  visitStored((entry) => {
+    visitOverlay(entry.key);
+    if (shouldContinue && next?.key !== entry.key) shouldContinue = visit(entry);
+    return shouldContinue;
   });
-  visitOwn(to);
+  visitOverlay(to);
 }
 
-function firstFrom(own: SortedRuns<Held>, key: Bytes): Held | null {
-  let first: Held | null = null;
-  visitFrom(own, key, (held) => {
-    first = held;
+function firstFrom(overlay: SortedRuns<DraftEntry>, key: Bytes): DraftEntry | null {
+  let first: DraftEntry | null = null;
+  visitFrom(overlay, key, (entry) => {
+    first = entry;
     return false;
   });
   return first;

@@ -1,6 +1,6 @@
 import { quoted } from "../errors.ts";
 
-/** Thrown by `refuse`: it becomes the answer to the call. */
+/** Thrown by `refuse`: it becomes the response to the call. */
 export class Refusal extends Error {
   readonly status: number;
   readonly code: string;
@@ -38,7 +38,7 @@ export function refuse(
  * Makes the `refuse` of one call. If the service refuses the thing that the path names, and gives no detail, the detail
  * says what was looked for and which route lists the existing ones. So `lot.unknown` is enough for `GET /lots/:id`.
  */
-export function refusing(
+export function createRefuse(
   { calls }: { readonly calls: readonly { readonly route: string }[] },
   { path }: { readonly path: string },
   params: Readonly<Record<string, string>>,
@@ -55,13 +55,13 @@ export function refusing(
   };
 }
 
-/** Only for answers that no log keeps: a repeated request may succeed. */
+/** Only for responses that are not stored in the log: a repeated request may succeed. */
 export function unavailable(code: string, more?: Readonly<Record<string, unknown>>): never {
   throw new Refusal(503, code, more);
 }
 
 /** The refusal as a problem document (RFC 9457). */
-export function problemOf({ status, code, more }: Refusal): string {
+export function formatProblem({ status, code, more }: Refusal): string {
   const type = `urn:dstack-cluster:problem:${code}`;
   const own = { type, title: code, status, code };
   const fields = { detail: `the service refused: ${code}`, outcome: "definite", ...more };

@@ -3,7 +3,7 @@
 export type CommandRoute = `${"POST" | "PUT" | "PATCH" | "DELETE"} /${string}`;
 export type QueryRoute = `GET /${string}`;
 /** The route of a query with a body. */
-export type AskingRoute = `POST /${string}`;
+export type BodyQueryRoute = `POST /${string}`;
 
 /** `{ id: string }` for `"POST /lots/:id/bids"`. */
 export type ParamsOf<Route extends string> = {
@@ -16,18 +16,18 @@ type NamesIn<Path extends string> = Path extends `${string}/:${infer Name}/${inf
     ? Name
     : never;
 
-const shape = /^(GET|POST|PUT|PATCH|DELETE) ((?:\/(?::[A-Za-z]\w*|[\w.~-]+))+|\/)$/;
+const routePattern = /^(GET|POST|PUT|PATCH|DELETE) ((?:\/(?::[A-Za-z]\w*|[\w.~-]+))+|\/)$/;
 
 /** Fills the parameters in. */
-export function filled(route: string, params: Readonly<Record<string, string>>): string {
+export function fillRouteParams(route: string, params: Readonly<Record<string, string>>): string {
   return route.replace(/:(\w+)/g, (_, name: string) => encodeURIComponent(params[name] ?? ""));
 }
 
 /** @throws Error if the route is invalid */
-export function partsOf(route: string): { readonly method: string; readonly path: string } {
-  const [, method, path] = shape.exec(route) ?? [];
+export function parseRoute(route: string): { readonly method: string; readonly path: string } {
+  const [, method, path] = routePattern.exec(route) ?? [];
   if (method === undefined || path === undefined) {
-    throw new Error(`"${route}" is no route: expected one such as "POST /lots/:id/bids"`);
+    throw new Error(`"${route}" is not a route: expected one such as "POST /lots/:id/bids"`);
   }
   return { method, path };
 }

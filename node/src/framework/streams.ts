@@ -6,26 +6,29 @@ export type Address = { readonly host: string; readonly port: number };
 export type Route = { readonly member: string; readonly target: string };
 
 /** Returns where a target listens at this member; null if it is not here. */
-export type Find = (target: string) => Promise<Address | null> | Address | null;
+export type FindTarget = (target: string) => Promise<Address | null> | Address | null;
 
-export type Entrance = Address & {
+export type StreamListener = Address & {
   /** Each name has its own bounds and metrics. It has no spaces. */
   readonly name: string;
-  /** Asked for each connection, which goes to the first route that takes it. */
+  /** Called for each connection, which goes to the first route that accepts it. */
   routes(): readonly Route[];
   /** A connection without traffic is reset after this time. Unset: never. */
   readonly idleMsMax?: number;
 };
 
-export type Entrances = {
-  /** Listens at these and closes the others, whose connections go on. Addresses that were taken are tried again. */
-  set(wanted: readonly Entrance[]): Promise<void>;
+export type StreamListeners = {
+  /**
+   * Opens these listeners and closes all others, whose connections stay open. Addresses that were in use are tried
+   * again.
+   */
+  set(listeners: readonly StreamListener[]): Promise<void>;
 };
 
 export type MemberStreams = {
   /** The address at which this node listens for clients. */
   readonly host: string;
   /** Lets members open connections to this name here. */
-  offer(name: string, find: Find): void;
-  createEntrances(): Entrances;
+  offer(name: string, find: FindTarget): void;
+  createEntrances(): StreamListeners;
 };

@@ -3,8 +3,8 @@ import type { Bytes } from "../store/bytes.ts";
 import type { Version } from "../store/version.ts";
 import type { AnyService, Call } from "./anyService.ts";
 import { versionsAfter } from "./changes.ts";
-import { answerQuery, type LocalStore, type QueryAnswer, type QueryAsked } from "./query.ts";
-import { idIn, type Rows, readRow, type Source, source } from "./tables.ts";
+import { executeQuery, type LocalStore, type QueryRequest, type QueryResponse } from "./query.ts";
+import { parseRowId, type Rows, readRow, type Source, source } from "./tables.ts";
 
 export type TableEvent =
   | { readonly kind: "state"; readonly revision: number; readonly rows: object }
@@ -16,10 +16,10 @@ export type TableEvent =
     };
 
 /** `upTo`: the events are complete up to this revision. */
-export type Watched = { readonly events: readonly TableEvent[]; readonly upTo: number };
+export type WatchBatch = { readonly events: readonly TableEvent[]; readonly upTo: number };
 
 /** How many changes of the store are read in one go, including those of other services. */
-const changesAtOnce = 5_000;
+const changesPerBatch = 5_000;
 
 /**
  * @param since the last revision that the client saw; if it is null or compacted here, the whole table comes first
@@ -29,13 +29,13 @@ const changesAtOnce = 5_000;
 export function watchTable(
   definition: AnyService,
   call: Call,
-  request: QueryAsked,
+  request: QueryRequest,
   local: LocalStore,
   since: number | null,
-): Watched | QueryAnswer {
-  const answer = answerQuery(definition, call, request, local);
-  if (answer.status !== 200) return answer;
-  const rows = answer.value as Rows<unknown> & { readonly [source]: Source };
+): WatchBatch | QueryResponse {
+  const response = executeQuery(definition, call, request, local);
+  if (response.status !== 200) return response;
+  const rows = response.value as Rows<unknown> & { readonly [source]: Source };
   const { at } = local;
   if (since === null || since + 1 < at.compacted || since > at.data) {
     const state = { kind: "state", revision: at.data, rows: Object.fromEntries(rows.entries()) };
@@ -43,33 +43,33 @@ export function watchTable(
   }
   const { place, field } = rows[source];
   const events = new Map<number, { id: string; row: unknown }[]>();
-  const { versions, upTo } = versionsAfter(local, since, changesAtOnce);
+  const { versions, upTo } = versionsAfter(local, since, changesPerBatch);
   for (const version of versions) {
     const { modRevision, key, value } = version;
-    const id = idOf(place, version);
+    const id = findRowId(place, version);
     if (id === null) continue;
-    const row = value === null ? null : rowIn(field, key, value);
+    const row = value === null ? null : tryReadRow(field, key, value);
     // Not written by the service, so not readable. Send the table as it is now instead.
     if (row === undefined) return watchTable(definition, call, request, local, null);
     const changes = events.get(modRevision);
     if (changes === undefined) events.set(modRevision, [{ id, row }]);
     else changes.push({ id, row });
   }
-  return { events: listed(events), upTo };
+  return { events: toChangeEvents(events), upTo };
 }
 
-function rowIn(...held: Parameters<typeof readRow>): unknown {
+function tryReadRow(...args: Parameters<typeof readRow>): unknown {
   try {
-    return readRow(...held);
+    return readRow(...args);
   } catch {
     return undefined;
   }
 }
 
-function idOf(place: Bytes, { key }: Version): string | null {
-  return key.startsWith(place) ? idIn(place, key) : null;
+function findRowId(place: Bytes, { key }: Version): string | null {
+  return key.startsWith(place) ? parseRowId(place, key) : null;
 }
 
-function listed(events: ReadonlyMap<number, { id: string; row: unknown }[]>): TableEvent[] {
+function toChangeEvents(events: ReadonlyMap<number, { id: string; row: unknown }[]>): TableEvent[] {
   return [...events].map(([revision, changes]) => ({ kind: "change", revision, changes }));
 }

@@ -1,4 +1,6 @@
-/** Translates the head of a request from HTTP/2 to HTTP/1.0, and the head of its answer back. @see RFC 9113 §8.2, §8.3 */
+/**
+ * Translates the head of a request from HTTP/2 to HTTP/1.0, and the head of its response back. @see RFC 9113 §8.2, §8.3
+ */
 import { type Headers, literal } from "./http2/hpack.ts";
 
 export type RequestHead = {
@@ -9,7 +11,7 @@ export type RequestHead = {
 
 const pseudoNames: ReadonlySet<string> = new Set([":method", ":scheme", ":authority", ":path"]);
 /** These describe a connection, and HTTP/2 forbids them. */
-const ofConnection: ReadonlySet<string> = new Set([
+const connectionHeaders: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
   "proxy-connection",
@@ -19,12 +21,12 @@ const ofConnection: ReadonlySet<string> = new Set([
 const token = /^[!#$%&'*+.^_`|~0-9a-z-]+$/;
 
 /**
- * In HTTP/1.0 the server sends its answer without chunks, and then closes.
+ * In HTTP/1.0 the server sends its response without chunks, and then closes.
  *
  * @param hasBody a body without a declared length has to follow in chunks
  * @returns null for a malformed request. Its text could otherwise be read as other headers, or as a second request.
  */
-export function requestHeadOf(headers: Headers, hasBody: boolean): RequestHead | null {
+export function toHttp1RequestHead(headers: Headers, hasBody: boolean): RequestHead | null {
   const pseudo = new Map<string, string>();
   const fields: Headers[number][] = [];
   for (const [name, value] of headers) {
@@ -40,10 +42,12 @@ export function requestHeadOf(headers: Headers, hasBody: boolean): RequestHead |
   const [length, ...more] = fields.filter(([name]) => name === "content-length");
   if (more.length > 0 || (length !== undefined && !/^\d{1,15}$/.test(length[1]))) return null;
   const host = pseudo.get(":authority");
-  const kept = fields.filter(([name]) => name !== "te" && (name !== "host" || host === undefined));
-  if (host !== undefined) kept.push(["host", host]);
-  if (hasBody && length === undefined) kept.push(["transfer-encoding", "chunked"]);
-  const lines = kept.map(([name, value]) => `${name}: ${value}\r\n`);
+  const forwarded = fields.filter(
+    ([name]) => name !== "te" && (name !== "host" || host === undefined),
+  );
+  if (host !== undefined) forwarded.push(["host", host]);
+  if (hasBody && length === undefined) forwarded.push(["transfer-encoding", "chunked"]);
+  const lines = forwarded.map(([name, value]) => `${name}: ${value}\r\n`);
   return {
     text: `${method} ${path} HTTP/1.0\r\n${lines.join("")}\r\n`,
     length: length === undefined ? null : Number(length[1]),
@@ -51,17 +55,19 @@ export function requestHeadOf(headers: Headers, hasBody: boolean): RequestHead |
 }
 
 function isField(name: string, value: string): boolean {
-  return token.test(name) && !ofConnection.has(name) && (name !== "te" || value === "trailers");
+  return (
+    token.test(name) && !connectionHeaders.has(name) && (name !== "te" || value === "trailers")
+  );
 }
 
 /** @param head the server's own text, up to the empty line @returns encoded headers */
-export function answerBlockOf(head: string): Buffer {
+export function toHttp2ResponseHeaders(head: string): Buffer {
   const [first = "", ...lines] = head.split("\r\n");
   const encoded = [literal(":status", first.split(" ")[1] ?? "")];
   for (const line of lines) {
     const colon = line.indexOf(":");
     const name = line.slice(0, colon).toLowerCase();
-    if (!ofConnection.has(name)) encoded.push(literal(name, line.slice(colon + 1).trim()));
+    if (!connectionHeaders.has(name)) encoded.push(literal(name, line.slice(colon + 1).trim()));
   }
   return Buffer.concat(encoded);
 }

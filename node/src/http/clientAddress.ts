@@ -14,18 +14,20 @@ export type FindClient = (connectedFrom?: string, forwardedFor?: string) => stri
 const proxiesMax = 16;
 
 /** @param trusted addresses, and networks such as 10.0.0.0/8 */
-export function clientsBehind(trusted: readonly string[]): FindClient {
+export function createClientFinder(trusted: readonly string[]): FindClient {
   const proxies = new BlockList();
   for (const network of trusted) {
     const [address = "", bits] = network.split("/");
-    if (bits === undefined) proxies.addAddress(address, familyOf(address));
-    else proxies.addSubnet(address, Number(bits), familyOf(address));
+    if (bits === undefined) proxies.addAddress(address, ipFamily(address));
+    else proxies.addSubnet(address, Number(bits), ipFamily(address));
   }
   return (connectedFrom, forwardedFor) => {
     if (connectedFrom === undefined || forwardedFor === undefined) return connectedFrom;
     let client = connectedFrom;
     for (const entry of forwardedFor.split(",").slice(-proxiesMax).reverse()) {
-      const before = proxies.check(client, familyOf(client)) ? addressIn(entry.trim()) : null;
+      const before = proxies.check(client, ipFamily(client))
+        ? parseForwardedAddress(entry.trim())
+        : null;
       if (before === null) break;
       client = before;
     }
@@ -33,24 +35,24 @@ export function clientsBehind(trusted: readonly string[]): FindClient {
   };
 }
 
-const familyOf = (address: string) => (address.includes(":") ? "ipv6" : "ipv4");
+const ipFamily = (address: string) => (address.includes(":") ? "ipv6" : "ipv4");
 
 /** In the one spelling that sockets use. Some proxies add the port, or write `unknown`. */
-function addressIn(entry: string): string | null {
+function parseForwardedAddress(entry: string): string | null {
   const address = /^(?:\[(.+)\](?::\d+)?|([\d.]+):\d+)$/.exec(entry)?.slice(1).join("") ?? entry;
   if (isIP(address) === 0 || address.includes("%")) return null;
-  return new SocketAddress({ address, family: familyOf(address) }).address;
+  return new SocketAddress({ address, family: ipFamily(address) }).address;
 }
 
 const forwarded = new WeakMap<IncomingMessage, string>();
 
 /** Called for each request, before anything asks for its network. */
-export function noteClient(request: IncomingMessage, find: FindClient): void {
+export function recordClientAddress(request: IncomingMessage, find: FindClient): void {
   const client = find(request.socket.remoteAddress, request.headers["x-forwarded-for"]?.toString());
   if (client !== undefined) forwarded.set(request, client);
 }
 
 /** "" if the request came over no connection. */
-export function networkOfClient(request: IncomingMessage | undefined): string {
+export function getClientNetwork(request: IncomingMessage | undefined): string {
   return networkOf(request && (forwarded.get(request) ?? request.socket.remoteAddress));
 }

@@ -3,12 +3,12 @@
  *
  * The cost of these calls limits the cluster's throughput. Only the usual form is handled here: a path without
  * parameters or query, and a body of known, bounded length. All others go through the router. Both ways use
- * `callCommand` and `answerProblem`, so their answers are the same.
+ * `callCommand` and `answerProblem`, so their responses are the same.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AnyService } from "../framework/anyService.ts";
-import { fail } from "./app.ts";
-import { shownBy } from "./etcd/tokens.ts";
+import { handleError } from "./app.ts";
+import { getRequestCredentials } from "./etcd/tokens.ts";
 import type { Answer } from "./message/answer.ts";
 import { bodyBytesMax, decodeBody } from "./message/body.ts";
 import { refusePages } from "./message/pages.ts";
@@ -19,7 +19,7 @@ import type { AppOptions } from "./routes/endpoint.ts";
 export type HotCalls = ReadonlyMap<string, Declared>;
 
 /** The commands that need no router, by method and path. */
-export function hotCallsOf(services: readonly AnyService[]): HotCalls {
+export function collectHotCalls(services: readonly AnyService[]): HotCalls {
   const declared = services.flatMap((definition) =>
     definition.calls.map((call) => ({ definition, call })),
   );
@@ -27,8 +27,8 @@ export function hotCallsOf(services: readonly AnyService[]): HotCalls {
   return new Map(hot.map((each) => [each.call.route, each]));
 }
 
-/** The command that a request calls, if `answerHot` may answer it; else undefined. */
-export function hotCall(
+/** The command that a request calls, if the fast path may handle it; otherwise undefined. */
+export function findHotCall(
   calls: HotCalls,
   { method, url, headers }: IncomingMessage,
 ): Declared | undefined {
@@ -37,8 +37,8 @@ export function hotCall(
   return Number(headers["content-length"] ?? 0) <= bodyBytesMax ? declared : undefined;
 }
 
-/** Answers a request for a `hotCall`. A client that goes away meanwhile gets no answer. */
-export function answerHot(
+/** Handles a request that `findHotCall` matched. A client that disconnects meanwhile gets no response. */
+export function handleHotCall(
   options: AppOptions,
   declared: Declared,
   request: IncomingMessage,
@@ -46,20 +46,20 @@ export function answerHot(
 ): void {
   const length = request.headers["content-length"];
   if (length === undefined || length === "0") {
-    answer(options, declared, request, response, noBytes);
+    respond(options, declared, request, response, noBytes);
     return;
   }
   const pieces: Buffer[] = [];
   request.on("data", (piece: Buffer) => pieces.push(piece));
-  request.on("end", () => answer(options, declared, request, response, Buffer.concat(pieces)));
-  // The client went away before its body was complete, so nobody waits for an answer.
+  request.on("end", () => respond(options, declared, request, response, Buffer.concat(pieces)));
+  // The client disconnected before its body was complete, so nobody waits for a response.
   request.on("error", () => response.destroy());
 }
 
 const noBytes = new Uint8Array(0);
 const none = {};
 
-function answer(
+function respond(
   options: AppOptions,
   declared: Declared,
   request: IncomingMessage,
@@ -68,16 +68,16 @@ function answer(
 ): void {
   const { log, count } = options;
   const { path } = declared.call;
-  const send = (done: Answer): void => {
-    count("http_requests_total", { path, status: String(done.status) });
-    writeAnswer(response, done);
+  const send = (result: Answer): void => {
+    count("http_requests_total", { path, status: String(result.status) });
+    writeAnswer(response, result);
   };
-  perform(options, declared, request, response, bytes).then(send, (error: unknown) =>
-    send(fail(log, path, error, response)),
+  execute(options, declared, request, response, bytes).then(send, (error: unknown) =>
+    send(handleError(log, path, error, response)),
   );
 }
 
-async function perform(
+async function execute(
   options: AppOptions,
   declared: Declared,
   { headers, socket }: IncomingMessage,
@@ -90,7 +90,7 @@ async function perform(
     params: none,
     search: "",
     idempotencyKey: typeof key === "string" ? key : null,
-    shown: shownBy(headers, socket),
+    shown: getRequestCredentials(headers, socket),
     body: bytes.length === 0 ? "" : decodeBody(bytes, headers["content-encoding"]),
   });
 }

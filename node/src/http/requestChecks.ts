@@ -1,7 +1,7 @@
 /** Checks every HTTP/1.1 request before any of its body is read. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Count } from "../runtime/ports.ts";
-import type { Service } from "../runtime/service.ts";
+import type { NodeApi } from "../runtime/service.ts";
 import { otherPath } from "./app.ts";
 import type { RateLimit } from "./load/rateLimit.ts";
 import { admitPage } from "./message/pages.ts";
@@ -9,7 +9,7 @@ import { answerProblem, type RequestError } from "./message/problem.ts";
 import { nameRequest, writeAnswer } from "./message/requestId.ts";
 
 type RequestCheckOptions = {
-  readonly service: Service;
+  readonly service: NodeApi;
   readonly count: Count;
   /** Origins whose web pages may change things, besides this node's own. */
   readonly origins?: readonly string[];

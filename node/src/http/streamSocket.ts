@@ -7,8 +7,8 @@
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
-import { answerBlockOf, type RequestHead, requestHeadOf } from "./asHttp1.ts";
-import { createCallsUnderWay } from "./http2/callsUnderWay.ts";
+import { type RequestHead, toHttp1RequestHead, toHttp2ResponseHeaders } from "./asHttp1.ts";
+import { createOpenCalls } from "./http2/callsUnderWay.ts";
 import { codes, flags, frameBytesMax, headOf, types } from "./http2/frames.ts";
 import type { NewCall } from "./http2/receive.ts";
 import {
@@ -32,10 +32,10 @@ export type Http1 = {
 
 /** @returns a function that begins a request */
 export function passToHttp1({ serve, requestsMax }: Http1): (call: NewCall) => void {
-  const underWay = createCallsUnderWay(requestsMax);
+  const underWay = createOpenCalls(requestsMax);
   return ({ stream, headers }) => {
     const hasBody = !stream.isHeard || stream.unread !== null || stream.held !== null;
-    const head = requestHeadOf(headers, hasBody);
+    const head = toHttp1RequestHead(headers, hasBody);
     if (head === null) {
       reset(stream, codes.protocol);
       return;
@@ -129,7 +129,7 @@ class StreamSocket extends Duplex {
   /** The server writes a head in one piece. @returns the bytes after it */
   #sendHead(bytes: Buffer): Buffer {
     const end = bytes.indexOf(headEnd);
-    const block = answerBlockOf(bytes.toString("latin1", 0, end));
+    const block = toHttp2ResponseHeaders(bytes.toString("latin1", 0, end));
     if (end < 0 || block.length >= frameBytesMax) reset(this.stream, codes.internal);
     else reply(this.stream, block, { isLast: false });
     return bytes.subarray(end + headEnd.length);

@@ -22,7 +22,7 @@ export type KeyProof = {
 
 export type EnclaveFault =
   | { readonly code: "enclave.unreachable"; readonly reason: string }
-  /** The guest agent's answer is not valid. */
+  /** The guest agent's response is not valid. */
   | { readonly code: "enclave.malformed"; readonly reason: string };
 
 /** Used by a boot that speaks plain HTTP, or TLS with a key from outside. */
@@ -115,7 +115,7 @@ export type Appraisal = {
   readonly advisoryIds: readonly string[];
 };
 
-/** The contract's answers about one quote. Hex is lower-case without 0x. */
+/** The contract's decisions about one quote. Hex is lower-case without 0x. */
 export type Admission = {
   /** 20 bytes. */
   readonly appId: string;

@@ -3,35 +3,35 @@
 import type { Message, NoConfidence, Removal } from "../consensus/message.ts";
 import { confirmedReadIndex } from "../consensus/replication/reads.ts";
 import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
-import { membersInPlay, type Replica } from "../consensus/state/replica.ts";
-import { memberOf } from "../consensus/state/roster.ts";
-import { describe, reasonOf } from "../errors.ts";
+import { type Replica, relevantMembers } from "../consensus/state/replica.ts";
+import { findMember } from "../consensus/state/roster.ts";
+import { describe, getErrorMessage } from "../errors.ts";
 import { decodeRequest } from "../stateMachine/request.ts";
 import { trackAttesting } from "./attesting.ts";
 import { CallError, type Calls } from "./calls/calls.ts";
 import { type CommandBudget, createCommandBudget } from "./calls/commandBudget.ts";
-import { answerKeepAlives, keepAliveService } from "./calls/keepAliveBatches.ts";
+import { handleKeepAlives, keepAliveService } from "./calls/keepAliveBatches.ts";
 import { clockService, confirmTime, encodeTime } from "./clock/clockMonitor.ts";
-import { statementOf } from "./contract/statements.ts";
+import { toVoteStatement } from "./contract/statements.ts";
 import type { Member, MemberOptions } from "./memberTypes.ts";
 import type { ChainView, PeerAddress, PeerEvents, PeerRequest, PeerResponse } from "./ports.ts";
 import type { Runner } from "./runner.ts";
-import { answerFileRequest, filesService } from "./state/fileRequests.ts";
+import { filesService, handleFileRequest } from "./state/fileRequests.ts";
 
 /**
  * The members to connect to: current ones, nodes that wait to become members, and
  * removed ones while the log does not show that the change is committed. Until then
  * their promises and acks are needed.
  */
-export function addressesOf(
+export function listPeerAddresses(
   { members, pending }: ChainView,
   replica: Replica,
   endpoints: ReadonlyMap<MemberId, string>,
 ): readonly PeerAddress[] {
   const listed = [...members, ...pending].map(({ id }) => id);
-  const wanted = new Set([...listed, ...membersInPlay(replica)]);
-  wanted.delete(replica.setup.self.member);
-  return [...wanted].flatMap((member) => {
+  const needed = new Set([...listed, ...relevantMembers(replica)]);
+  needed.delete(replica.setup.self.member);
+  return [...needed].flatMap((member) => {
     const peerEndpoint = endpoints.get(member);
     return peerEndpoint === undefined ? [] : [{ member, peerEndpoint }];
   });
@@ -49,7 +49,7 @@ export function bootsInUse({ setup, peers, membership, view }: Replica): Readonl
   ]);
 }
 
-export function peerEventsFor(
+export function createPeerEvents(
   runner: Runner,
   calls: Calls,
   options: MemberOptions & Pick<Member, "clock" | "peers" | "files" | "replicated" | "execute">,
@@ -64,15 +64,16 @@ export function peerEventsFor(
    * that this node sees. Later ones will be repeated, and for earlier ones the leader is no longer known.
    */
   async function checkVote(from: Boot, vote: NoConfidence | Removal): Promise<void> {
-    const known = runner.replica().view;
-    const about = vote.kind === "removal" ? vote.member : vote.successor;
-    if (known !== null && known.mandate > vote.mandate) return;
-    const isKnown = known?.mandate === vote.mandate && memberOf(known.roster, about) !== undefined;
+    const view = runner.replica().view;
+    const subject = vote.kind === "removal" ? vote.member : vote.successor;
+    if (view !== null && view.mandate > vote.mandate) return;
+    const isKnown =
+      view?.mandate === vote.mandate && findMember(view.roster, subject) !== undefined;
     if (!isKnown) {
       refreshView();
       return;
     }
-    const signer = await recoverVoter(statementOf(vote, known), vote.signature);
+    const signer = await recoverVoter(toVoteStatement(vote, view), vote.signature);
     if (signer === from.member) deliver(from, vote);
     else count("peer_rejected_total", { reason: "vote-signature" });
   }
@@ -101,24 +102,27 @@ export function peerEventsFor(
         const ready = confirmedReadIndex(runner.replica(), from, request.confirmedTerm);
         if (ready !== null) return { kind: "read-index", index: ready.index, term: ready.term };
       }
-      if (request.kind !== "service") return answer({ runner, calls, execute }, budget, request);
-      if (request.service === keepAliveService) return answerKeepAlives(request.payload, execute);
+      if (request.kind !== "service")
+        return handleForwardedCall({ runner, calls, execute }, budget, request);
+      if (request.service === keepAliveService) return handleKeepAlives(request.payload, execute);
       if (request.service === clockService)
         return { kind: "service", answer: encodeTime(options.clock) };
       if (request.service === filesService) {
         const data = options.replicated.read((store) => store.data);
-        return answerOf(answerFileRequest(request.payload, { files: options.files, data }));
+        return toServiceResponse(
+          handleFileRequest(request.payload, { files: options.files, data }),
+        );
       }
-      return answerOf(options.answerMember(request.service, request.payload));
+      return toServiceResponse(options.answerMember(request.service, request.payload));
     },
   };
 }
 
-async function answerOf(answering: Promise<Uint8Array>): Promise<PeerResponse> {
+async function toServiceResponse(result: Promise<Uint8Array>): Promise<PeerResponse> {
   try {
-    return { kind: "service", answer: await answering };
+    return { kind: "service", answer: await result };
   } catch (error) {
-    const reason = reasonOf(error).slice(0, reasonMax);
+    const reason = getErrorMessage(error).slice(0, reasonMax);
     return { kind: "failed", fault: { code: "command.failed", reason } };
   }
 }
@@ -127,8 +131,8 @@ const reasonMax = 1_000;
 /** A longer command is not a keep-alive or a time-to-live. It waits for its turn as it is, outside the heap. */
 const decodedBytesMax = 1_024;
 
-/** Answers a client's call that another member has passed on. This node must be the leader. */
-async function answer(
+/** Handles a client's call that another member has forwarded. This node must be the leader. */
+async function handleForwardedCall(
   { runner, calls, execute }: Pick<Member, "runner" | "calls" | "execute">,
   budget: CommandBudget,
   request: Exclude<PeerRequest, { kind: "service" }>,

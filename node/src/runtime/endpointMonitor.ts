@@ -35,7 +35,7 @@ const electionsWithoutBackoff = 3;
 /** @returns the function to call every `probeEveryMs` */
 export function createEndpointMonitor(options: EndpointMonitorOptions): () => void {
   const { probe, members, report } = options;
-  const answeredIn = new Map<MemberId, number>();
+  const lastResponseRound = new Map<MemberId, number>();
   let round = 0;
   let watched: MemberId | null = null;
   let watchedSince = 0;
@@ -46,16 +46,16 @@ export function createEndpointMonitor(options: EndpointMonitorOptions): () => vo
   let elections: readonly number[] = [];
 
   function send(member: MemberRecord): void {
-    void probe(member, endpointTimeoutMs).then((hasAnswered) => {
-      if (hasAnswered) answeredIn.set(member.id, round);
+    void probe(member, endpointTimeoutMs).then((hasResponded) => {
+      if (hasResponded) lastResponseRound.set(member.id, round);
     });
   }
 
   function reportUnreachable(unreachableLeader: MemberId | null, unreachableMs = 0): void {
     if (unreachableLeader === null && !isReported) return;
     isReported = unreachableLeader !== null;
-    const reachable = [...answeredIn]
-      .filter(([, answered]) => round - answered <= successorRoundsMax)
+    const reachable = [...lastResponseRound]
+      .filter(([, responseRound]) => round - responseRound <= successorRoundsMax)
       .map(([id]) => id);
     report({ kind: "endpoints-probed", unreachableLeader, unreachableMs, reachable });
   }
@@ -72,7 +72,7 @@ export function createEndpointMonitor(options: EndpointMonitorOptions): () => vo
     if (suspected !== null && suspected !== leader) elections = [...elections, round];
     elections = elections.filter((heldIn) => round - heldIn < backoffRounds);
     const doublings = Math.max(0, elections.length + 1 - electionsWithoutBackoff);
-    const silentRounds = round - Math.max(watchedSince, (answeredIn.get(leader) ?? 0) + 1);
+    const silentRounds = round - Math.max(watchedSince, (lastResponseRound.get(leader) ?? 0) + 1);
     suspected = silentRounds >= silentRoundsMin * 2 ** doublings ? leader : null;
     reportUnreachable(suspected, silentRounds * probeEveryMs);
     for (const member of members()) if (member.id === leader || silentRounds > 1) send(member);

@@ -9,7 +9,7 @@
 import type { Persist, Send, Write } from "../consensus/effect.ts";
 import type { Persisted } from "../consensus/input.ts";
 import { term } from "../consensus/state/ids.ts";
-import { between } from "../consensus/state/log.ts";
+import { sliceEntries } from "../consensus/state/log.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import type { Snapshot } from "../consensus/state/snapshot.ts";
 import { ClusterError } from "../errors.ts";
@@ -39,8 +39,8 @@ export function createGroupWriter(
   { journal, send, onDefect }: GroupWriterOptions,
   report: (persisted: Persisted) => void,
 ): GroupWriter {
-  let gathering: Group | null = null;
-  let underWay: Group | null = null;
+  let nextGroup: Group | null = null;
+  let inFlight: Group | null = null;
   let write: Promise<void> = Promise.resolve();
 
   /** A node that stops gives up the writes that its disk refuses. Nobody was told that they are durable. */
@@ -49,12 +49,12 @@ export function createGroupWriter(
   }
 
   function flush(): void {
-    if (gathering === null || underWay !== null) return;
-    const group = gathering;
-    underWay = group;
-    gathering = null;
+    if (nextGroup === null || inFlight !== null) return;
+    const group = nextGroup;
+    inFlight = group;
+    nextGroup = null;
     write = journal.write(group.writes).then(() => {
-      underWay = null;
+      inFlight = null;
       for (const effect of group.sends) send(effect);
       report(group.persisted);
       flush();
@@ -62,16 +62,17 @@ export function createGroupWriter(
   }
 
   function persistSnapshot(snapshot: Snapshot, writes: readonly Write[], log: Replica["log"]) {
-    const isOutdated = (one: Write) => one.kind === "entries" && one.after < log.before.index;
-    if (gathering === null || !gathering.writes.some(isOutdated)) {
+    const isOutdated = (pending: Write) =>
+      pending.kind === "entries" && pending.after < log.before.index;
+    if (nextGroup === null || !nextGroup.writes.some(isOutdated)) {
       // No message depends on it, and a large one takes time.
       journal.write(writes).catch(onFailure);
       return;
     }
     const after = snapshot.at.index;
-    gathering.writes = replaceLog(gathering.writes, [
+    nextGroup.writes = replaceLog(nextGroup.writes, [
       { kind: "install", snapshot },
-      { kind: "entries", after, entries: between(log, after, log.last.index) },
+      { kind: "entries", after, entries: sliceEntries(log, after, log.last.index) },
     ]);
   }
 
@@ -88,13 +89,13 @@ export function createGroupWriter(
         lastIndex: log.last.index,
         lastHash: log.last.hash,
       };
-      gathering ??= { writes: [], sends: [], persisted };
-      if (first?.kind === "install") gathering.writes = replaceLog(gathering.writes, writes);
-      else gathering.writes.push(...writes);
-      gathering.persisted = persisted;
+      nextGroup ??= { writes: [], sends: [], persisted };
+      if (first?.kind === "install") nextGroup.writes = replaceLog(nextGroup.writes, writes);
+      else nextGroup.writes.push(...writes);
+      nextGroup.persisted = persisted;
     },
     send(effect) {
-      const group = gathering ?? underWay;
+      const group = nextGroup ?? inFlight;
       if (effect.after === "now" || group === null) {
         send(effect);
         return;
@@ -115,6 +116,7 @@ export function createGroupWriter(
  * @param replacement begins with an `install`
  */
 function replaceLog(waiting: readonly Write[], replacement: readonly Write[]): Write[] {
-  const lastOf = (wanted: Write["kind"]) => waiting.filter(({ kind }) => kind === wanted).slice(-1);
-  return [...lastOf("promise"), ...replacement, ...lastOf("clear-damage")];
+  const findLast = (writeKind: Write["kind"]) =>
+    waiting.filter(({ kind }) => kind === writeKind).slice(-1);
+  return [...findLast("promise"), ...replacement, ...findLast("clear-damage")];
 }

@@ -5,14 +5,14 @@ import type { AnyService } from "../framework/service.ts";
 import type { MakeSalt } from "../stateMachine/transaction.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { Calls } from "./calls/calls.ts";
-import type { Forwarded } from "./calls/forwarded.ts";
+import type { ForwardedCalls } from "./calls/forwarded.ts";
 import type { LeaderLoss } from "./calls/leaderLoss.ts";
 import type { ClusterClock } from "./clock/clusterClock.ts";
 import type { ContractStatus } from "./contract/contractStatus.ts";
 import type { MemberNames } from "./contract/memberNames.ts";
 import type { MemberServices } from "./hosting/memberServices.ts";
-import type { ShareWallet } from "./hosting/sharedWallet.ts";
-import type { Tell } from "./lib/inTurns.ts";
+import type { OpenSharedWallet } from "./hosting/sharedWallet.ts";
+import type { ProgressCallback } from "./lib/inTurns.ts";
 import type {
   Chain,
   ChainView,
@@ -60,7 +60,7 @@ export type MemberOptions = {
   readonly url: string;
   /** 32 bytes as hex, the same on every member. */
   readonly secretOf: (path: string) => Promise<string>;
-  readonly shareWallet: ShareWallet;
+  readonly shareWallet: OpenSharedWallet;
   /** Maximum memory for the store. */
   readonly quotaBytes: number;
   /** Maximum size of the live values in files. */
@@ -69,7 +69,7 @@ export type MemberOptions = {
   readonly callMsMax: number;
   readonly waitingMax: number;
   /** Called with the share of the snapshot on the disk that is read, from 0 to 1. */
-  readonly onRestoring: Tell;
+  readonly onRestoring: ProgressCallback;
   readonly log: Log;
   readonly names: MemberNames;
   readonly elections: ElectionLog;
@@ -82,7 +82,7 @@ export type Member = {
   readonly runner: Runner;
   readonly clock: ClusterClock;
   readonly calls: Calls;
-  readonly forwarded: Forwarded;
+  readonly forwarded: ForwardedCalls;
   readonly replicated: Replicated;
   readonly files: StoreFiles;
   readonly leaseEndMs: LeaseClock["endMs"];

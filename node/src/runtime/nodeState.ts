@@ -12,7 +12,7 @@ import type { Count, Transaction } from "./ports.ts";
 import { createDependencies, type Dependencies } from "./report/dependencies.ts";
 import type { ElectionLog } from "./report/electionLog.ts";
 
-/** Filled as the node starts. Only `compose.ts` and `parts/` write to it. */
+/** Filled as the node starts. Only `startNode.ts` and `startup/` write to it. */
 export type NodeState = {
   readonly bootKey: BootKey;
   /** null until the ids in it are known. */
@@ -29,7 +29,7 @@ export type NodeState = {
       /** In the chain's coin; null if not known yet. */
       readonly balance: () => number | null;
       readonly leaderChanges: () => number | null;
-      /** Why transactions fail, or soon will; null if all is well. */
+      /** Why transactions fail, or soon will; null if there is no problem. */
       readonly problem: () => string | null;
       readonly recent: () => readonly Transaction[];
     };
@@ -59,14 +59,14 @@ export type NodeState = {
 };
 
 /** @throws CallError node.unavailable */
-export function hereOf({ here, waitingFor }: NodeState): MemberServices {
+export function requireMemberServices({ here, waitingFor }: NodeState): MemberServices {
   if (here !== null) return here;
   const reason = `this node waits for ${waitingFor ?? "its start"}`;
   throw new CallError({ code: "node.unavailable", reason }, reason);
 }
 
 /** The cluster time, in milliseconds since the Unix epoch. Before there is a member, the wall clock. */
-export function clusterTimeOf({ member }: NodeState): number {
+export function getClusterTime({ member }: NodeState): number {
   return member === null ? Date.now() : member.clock.nowMs();
 }
 

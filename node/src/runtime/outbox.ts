@@ -1,12 +1,12 @@
 /**
- * Passes the core's messages on, but for two kinds that say nothing new. For a client that writes one key after the
+ * Sends the core's messages, except for two kinds that carry no new information. For a client that writes one key after the
  * other, this halves the messages between members.
  *
  * - An append that only announces a commit waits a moment, as the next entries would announce it too. If none come, the
  *   wait was in vain, and more and more of the following announcements leave at once.
  * - An ack that equals the one just sent is left out.
  *
- * Safety assumes nothing of this: the protocol bears delayed and lost messages.
+ * Safety assumes nothing of this: the protocol tolerates delayed and lost messages.
  */
 import type { Ack, Append, Message } from "../consensus/message.ts";
 import type { Boot, MemberId } from "../consensus/state/ids.ts";
@@ -27,26 +27,26 @@ export const sameAckMs = 5;
 export const unheldMax = 256;
 
 export function createOutbox(send: Send, now: () => number): Outbox {
-  const lines = new Map<MemberId, Line>();
+  const outboxes = new Map<MemberId, PeerOutbox>();
   return {
     send(to, message) {
-      let line = lines.get(to.member);
-      if (line?.to.bootKey !== to.bootKey) {
-        line?.flush();
-        line = lineTo(to, send, now);
-        lines.set(to.member, line);
+      let outbox = outboxes.get(to.member);
+      if (outbox?.to.bootKey !== to.bootKey) {
+        outbox?.flush();
+        outbox = createPeerOutbox(to, send, now);
+        outboxes.set(to.member, outbox);
       }
-      line.send(message);
+      outbox.send(message);
     },
     flush() {
-      for (const line of lines.values()) line.flush();
+      for (const outbox of outboxes.values()) outbox.flush();
     },
   };
 }
 
-type Line = { readonly to: Boot; send(message: Message): void; flush(): void };
+type PeerOutbox = { readonly to: Boot; send(message: Message): void; flush(): void };
 
-function lineTo(to: Boot, send: Send, now: () => number): Line {
+function createPeerOutbox(to: Boot, send: Send, now: () => number): PeerOutbox {
   let last: Message | null = null;
   let lastAckMs = 0;
   let held: Append | null = null;
@@ -55,7 +55,7 @@ function lineTo(to: Boot, send: Send, now: () => number): Line {
   let unheld = 0;
   let unheldLeft = 0;
 
-  function pass(message: Message): void {
+  function sendNow(message: Message): void {
     last = message;
     send(to, message);
   }
@@ -64,20 +64,20 @@ function lineTo(to: Boot, send: Send, now: () => number): Line {
     const waiting = held;
     held = null;
     clearTimeout(timer);
-    if (waiting !== null) pass(waiting);
+    if (waiting !== null) sendNow(waiting);
   }
 
-  function onWaitedInVain(): void {
+  function onHoldExpired(): void {
     unheld = Math.min(unheldMax, 2 * unheld + 1);
     unheldLeft = unheld;
     flush();
   }
 
   function sendAppend(append: Append): void {
-    const isAnnouncement = held === null && onlyCommits(append, last);
+    const isAnnouncement = held === null && isCommitOnly(append, last);
     if (isAnnouncement && unheldLeft === 0) {
       held = append;
-      timer = setTimeout(onWaitedInVain, holdMs);
+      timer = setTimeout(onHoldExpired, holdMs);
       return;
     }
     if (isAnnouncement) unheldLeft -= 1;
@@ -86,14 +86,14 @@ function lineTo(to: Boot, send: Send, now: () => number): Line {
       unheld = 0;
     }
     flush();
-    pass(append);
+    sendNow(append);
   }
 
   function sendAck(ack: Ack): void {
     const nowMs = now();
     if (nowMs - lastAckMs < sameAckMs && isSameAck(ack, last)) return;
     lastAckMs = nowMs;
-    pass(ack);
+    sendNow(ack);
   }
 
   return {
@@ -102,12 +102,12 @@ function lineTo(to: Boot, send: Send, now: () => number): Line {
     send(message) {
       if (message.kind === "append") return sendAppend(message);
       flush();
-      return message.kind === "ack" ? sendAck(message) : pass(message);
+      return message.kind === "ack" ? sendAck(message) : sendNow(message);
     },
   };
 }
 
-function onlyCommits(append: Append, before: Message | null): boolean {
+function isCommitOnly(append: Append, before: Message | null): boolean {
   return (
     before?.kind === "append" &&
     append.entries.length === 0 &&

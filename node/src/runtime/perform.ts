@@ -10,7 +10,7 @@ import type { MemberNames } from "./contract/memberNames.ts";
 import type { Log, SignCheckpoint } from "./ports.ts";
 import { describeVote } from "./report/describeVote.ts";
 import type { ElectionLog } from "./report/electionLog.ts";
-import type { Outward } from "./runner.ts";
+import type { ExternalEffect } from "./runner.ts";
 import type { CommitEvents, Replicated } from "./state/replicated.ts";
 
 /** EX_TEMPFAIL: start again as a new boot. */
@@ -33,36 +33,36 @@ export type PerformerOptions = {
   readonly names: Pick<MemberNames, "ofWallet">;
   readonly elections: Pick<ElectionLog, "write">;
   readonly onDefect: (error: unknown) => void;
-  readonly onHalt: (exitCode: number, why: string) => void;
+  readonly onHalt: (exitCode: number, reasonText: string) => void;
 };
 
 /** Invariant: after it has called `onHalt`, it executes and signs nothing more. */
 export function createPerformer(
   options: PerformerOptions,
-): (effect: Outward, replica: Replica) => void {
+): (effect: ExternalEffect, replica: Replica) => void {
   const { replicated, calls, contractRequester } = options;
-  const ending = createEnding(options);
-  const sign = createSigner(options, ending);
+  const halter = createHalter(options);
+  const sign = createSigner(options, halter);
   const events: CommitEvents = {
     onOutcome: calls.onOutcome,
     onStateHashed(index, stateHash) {
       options.onStateHashed();
       options.input({ kind: "state-hashed", index, stateHash });
     },
-    onDivergence: ending.diverged,
+    onDivergence: halter.onDivergence,
     onApplied,
   };
 
   function onApplied(): void {
-    if (ending.hasBegun()) return;
+    if (halter.isHalted()) return;
     calls.onApplied(replicated.appliedIndex());
     replicated.capture(options.snapshotEvery, (captured) => {
-      if (!ending.hasBegun()) options.input({ kind: "state-captured", ...captured });
+      if (!halter.isHalted()) options.input({ kind: "state-captured", ...captured });
     });
   }
 
   return (effect, replica) => {
-    if (ending.hasBegun()) return;
+    if (halter.isHalted()) return;
     switch (effect.kind) {
       case "commit":
         replicated.commit(effect.entries, events);
@@ -92,7 +92,7 @@ export function createPerformer(
         logNote(effect, options);
         break;
       case "halt":
-        ending.halted(effect);
+        halter.onHalt(effect);
         break;
       default:
         if (replica.view !== null) contractRequester.carryOut(effect, replica.view);
@@ -106,32 +106,32 @@ function logNote(note: Note, { log, names, elections }: PerformerOptions): void 
   else log[note.severity]({ event: note.event, ...note.detail }, note.event);
 }
 
-type Ending = {
-  hasBegun(): boolean;
-  halted(halt: Halt): void;
-  diverged(checkpoint: Checkpoint, own: Hash): void;
+type Halter = {
+  isHalted(): boolean;
+  onHalt(halt: Halt): void;
+  onDivergence(checkpoint: Checkpoint, ownHash: Hash): void;
 };
 
-function createEnding({ log, onHalt }: PerformerOptions): Ending {
-  let begun = false;
+function createHalter({ log, onHalt }: PerformerOptions): Halter {
+  let isHalted = false;
 
-  function end(exitCode: number, fields: object, why: string): void {
-    begun = true;
-    log.error(fields, why);
-    onHalt(exitCode, why);
+  function end(exitCode: number, fields: object, reasonText: string): void {
+    isHalted = true;
+    log.error(fields, reasonText);
+    onHalt(exitCode, reasonText);
   }
 
   return {
-    hasBegun: () => begun,
-    halted({ reason, detail }) {
+    isHalted: () => isHalted,
+    onHalt({ reason, detail }) {
       end(reason === "invariant" ? exitInvariant : exitReplaced, { reason }, detail);
     },
-    diverged({ index, stateHash: expected }, own) {
-      const why =
-        `the state as of index ${index} has the hash ${own} here, ` +
+    onDivergence({ index, stateHash: expected }, ownHash) {
+      const reasonText =
+        `the state as of index ${index} has the hash ${ownHash} here, ` +
         `and ${expected} by the checkpoint in the log: equal entries led to different states ` +
-        "at this replica and at the leader of then, so it stops rather than answer from its own";
-      end(exitInvariant, { reason: "divergence", index, own, expected }, why);
+        "at this replica and at the leader of that time, so this replica stops instead of serving its state";
+      end(exitInvariant, { reason: "divergence", index, own: ownHash, expected }, reasonText);
     },
   };
 }
@@ -139,22 +139,22 @@ function createEnding({ log, onHalt }: PerformerOptions): Ending {
 /** Signs checkpoints that match this replica's own state. */
 function createSigner(
   { replicated, signCheckpoint, input, log }: PerformerOptions,
-  ending: Ending,
+  halter: Halter,
 ): (checkpoint: Checkpoint) => void {
-  function signIfEqual(checkpoint: Checkpoint, own: Hash | undefined): void {
+  function signIfEqual(checkpoint: Checkpoint, ownHash: Hash | undefined): void {
     const { index, stateHash } = checkpoint;
-    if (ending.hasBegun()) return;
-    if (own === undefined) {
+    if (halter.isHalted()) return;
+    if (ownHash === undefined) {
       log.debug({ index }, "a checkpoint is left unsigned: the state as of it was not seen here");
       return;
     }
-    if (own !== stateHash) {
-      ending.diverged(checkpoint, own);
+    if (ownHash !== stateHash) {
+      halter.onDivergence(checkpoint, ownHash);
       return;
     }
     signCheckpoint(checkpoint).then(
       (signature) => {
-        if (ending.hasBegun()) return;
+        if (halter.isHalted()) return;
         input({ kind: "checkpoint-signed", signed: { checkpoint, signature } });
       },
       (error) => log.warn({ index, reason: String(error) }, "a checkpoint could not be signed"),
@@ -162,5 +162,5 @@ function createSigner(
   }
 
   return (checkpoint) =>
-    replicated.stateHashAt(checkpoint.index, (own) => signIfEqual(checkpoint, own));
+    replicated.stateHashAt(checkpoint.index, (ownHash) => signIfEqual(checkpoint, ownHash));
 }

@@ -1,4 +1,4 @@
-/** The runtime's interfaces to the outside. Adapters implement them, and `parts/` connects them. */
+/** The runtime's interfaces to the outside. Adapters implement them, and `startup/` connects them. */
 
 import type { Checkpoint, SignedCheckpoint } from "../consensus/checkpoints/checkpoint.ts";
 import type { Promised, Write } from "../consensus/effect.ts";
@@ -14,10 +14,10 @@ import type { StoreFiles, StoreFilesOptions } from "./state/storeFiles.ts";
 
 /** Structured logging; an adapter hides the library. Never pass it secrets, quotes or credentials. */
 export type Log = {
-  debug(fields: object, sentence: string): void;
-  info(fields: object, sentence: string): void;
-  warn(fields: object, sentence: string): void;
-  error(fields: object, sentence: string): void;
+  debug(fields: object, message: string): void;
+  info(fields: object, message: string): void;
+  warn(fields: object, message: string): void;
+  error(fields: object, message: string): void;
   child(fields: object): Log;
 };
 
@@ -121,7 +121,7 @@ export type ChainFault =
   | { readonly code: "chain.unreachable"; readonly reason: string }
   /** Only for `eth_getLogs`: no endpoint returns the logs of so many blocks at once. */
   | { readonly code: "chain.tooLarge"; readonly reason: string }
-  /** Endpoints answered, but fewer than RPC_QUORUM of them agree. */
+  /** Endpoints responded, but fewer than RPC_QUORUM of them agree. */
   | { readonly code: "chain.disputed"; readonly reason: string }
   /** There is no membership contract at the configured address. */
   | { readonly code: "chain.wrongContract"; readonly contract: string; readonly reason: string }
@@ -150,7 +150,7 @@ export type Transaction = {
 };
 
 /** This node's registration with the contract. */
-export type Standing =
+export type RegistrationStatus =
   | { readonly kind: "no-token"; readonly wallet: MemberId }
   | { readonly kind: "token"; readonly tokenId: bigint }
   /** As a member, or waiting to become one. Before mandate 1, all registered nodes are waiting. */
@@ -170,7 +170,7 @@ export type Chain = {
   readonly chainId: number;
   readonly contract: string;
   read(): Promise<ChainView>;
-  standing(): Promise<Standing>;
+  standing(): Promise<RegistrationStatus>;
   register(tokenId: bigint, registration: Registration): Promise<void>;
   /** Replaces the registered boot with this one, while it still waits to become a member. */
   reregister(bootKey: BootKey, quoteHash: string): Promise<void>;
@@ -253,7 +253,7 @@ export type PeerResponse =
       readonly kind: "committed";
       readonly index: number;
       readonly term: Term;
-      /** The service's answer, in its own encoding. */
+      /** The service's response, in its own encoding. */
       readonly result: Uint8Array;
     }
   | { readonly kind: "read-index"; readonly index: number; readonly term: Term }
@@ -263,7 +263,7 @@ export type PeerResponse =
 export type PeerEvents = {
   readonly connected: (boot: Boot) => void;
   readonly disconnected: (boot: Boot) => void;
-  /** A connected boot no longer answers pings, or answers them again. */
+  /** A connected boot no longer responds to pings, or responds again. */
   readonly answers: (boot: Boot, answers: boolean) => void;
   /** This boot has begun to exchange quotes with that member. @returns a function to call at the end */
   readonly attesting: (member: MemberId) => () => void;
@@ -279,17 +279,17 @@ export type PeerFault =
   | { readonly code: "peer.timeout"; readonly waitedMs: number };
 
 /** Totals for one kind of message. `bytes` includes the frames. */
-export type Tally = { readonly messages: number; readonly bytes: number };
+export type MessageTotals = { readonly messages: number; readonly bytes: number };
 /** The traffic between this boot and a member since this boot started, over all channels in both directions. */
 export type PeerTraffic = {
   /** Whether this boot can send to it now. */
   readonly connected: boolean;
-  /** Smoothed time from a ping to its answer; null if none has arrived on the current channel. */
+  /** Smoothed time from a ping to its response; null if none has arrived on the current channel. */
   readonly roundTripMs: number | null;
   /** Time since it was last heard; null if never. */
   readonly lastHeardMs: number | null;
-  readonly sent: Readonly<Record<string, Tally>>;
-  readonly received: Readonly<Record<string, Tally>>;
+  readonly sent: Readonly<Record<string, MessageTotals>>;
+  readonly received: Readonly<Record<string, MessageTotals>>;
   /** How often connections with it, or with someone who used its name, were refused, by reason. */
   readonly refusals: Readonly<Record<string, number>>;
 };

@@ -1,4 +1,4 @@
-/** A node's interface for clients. The HTTP adapter serves it; tests call it directly. */
+/** A node's API for clients. The HTTP adapter serves it; tests call it directly. */
 
 import type { SignedCheckpoint } from "../consensus/checkpoints/checkpoint.ts";
 import type { BootKey, MemberId, Term } from "../consensus/state/ids.ts";
@@ -13,12 +13,12 @@ import type { Moment, Store } from "../store/store.ts";
 import type { SpaceName } from "../store/writes.ts";
 import type { BootProof, VerifyWorkload } from "./attestation.ts";
 import type { ClockStatus } from "./clock/clusterClock.ts";
-import type { MandateBegun } from "./contract/mandates.ts";
+import type { MandateStart } from "./contract/mandates.ts";
 import type { AtMember } from "./hosting/memberServices.ts";
 import type { PeerTraffic, Transaction } from "./ports.ts";
-import type { Signed } from "./proofs/proof.ts";
+import type { SignedStateProof } from "./proofs/proof.ts";
 import type { Receipt } from "./proofs/receipt.ts";
-import type { Outage, PartStatus } from "./report/dependencies.ts";
+import type { DependencyStatus, Outage } from "./report/dependencies.ts";
 import type { ElectionEvent } from "./report/electionLog.ts";
 
 /**
@@ -37,7 +37,7 @@ export type NodeStatus = {
     /** Decimal. null while the contract does not list this node. */
     readonly tokenId: string | null;
     readonly slot: number | null;
-    /** null until the guest agent has answered. */
+    /** null until the guest agent has responded. */
     readonly wallet: MemberId | null;
     readonly instanceId: string | null;
     readonly bootKey: BootKey;
@@ -83,7 +83,7 @@ export type NodeStatus = {
   /** The root certificate that this node checks quotes against. Under any other than Intel's they are simulated. */
   readonly attestationRoot: "intel" | "other" | null;
   readonly uptimeMs: number;
-  /** The parts outside the node that do not answer, if there are any. */
+  /** The external dependencies that are unreachable, if there are any. */
   readonly away?: readonly Outage[];
   /** The reason why the node waits, if it does. */
   readonly waitingFor?: string;
@@ -184,25 +184,25 @@ export type Attestation = BootProof & {
 };
 
 /** Reads the store as of `at`. `lookup` reads its users, roles and permissions. */
-export type Read<Value> = (store: Store, at: Moment, lookup: Lookup) => Value;
+export type StoreReader<Value> = (store: Store, at: Moment, lookup: Lookup) => Value;
 /** The same, and also gets the moment of the read. */
-export type Query<Value> = (...seen: [...Parameters<Read<Value>>, seen: ReadPoint]) => Value;
+export type Query<Value> = (...seen: [...Parameters<StoreReader<Value>>, seen: ReadPoint]) => Value;
 
-/** Access to the store for services with an interface of their own. Calls reject like those of `Service`. */
+/** Access to the store for services with an interface of their own. Calls reject like those of `NodeApi`. */
 export type StoreAccess = {
   /**
-   * Sends a request to the leader for execution. The answer has one character per byte, like the command.
+   * Sends a request to the leader for execution. The response has one character per byte, like the command.
    *
    * @param signal if it aborts before the request is in the log or on its way to the leader, the request is dropped
    */
   carryOut(
     request: Omit<Request, "idempotencyKey">,
     signal: Pick<AbortSignal, "aborted">,
-  ): Promise<Placed>;
+  ): Promise<CommandResult>;
   /** @param options a linearizable read waits for a leader, unless the caller has a deadline of its own */
   read<Value>(
     consistency: Consistency,
-    read: Read<Value>,
+    read: StoreReader<Value>,
     options?: { readonly waitsForLeader: boolean },
   ): Promise<Value>;
   /** Calls `listener` whenever more is committed here. @returns a function that stops this */
@@ -230,14 +230,18 @@ export type StoreSize = Usage & {
 export type StoreCopy = { readonly listing: Listing; readonly release: () => void };
 
 /** The result of a command, and the log index at which it took effect. */
-export type Placed = { readonly index: number; readonly term: Term; readonly result: string };
+export type CommandResult = {
+  readonly index: number;
+  readonly term: Term;
+  readonly result: string;
+};
 
 /** Whether the caller may read a client's key, or know that a system key exists. */
 export type MayRead = (key: Bytes, space?: SpaceName) => boolean;
 
 /**
  * Calls reject with a ClusterError that holds a CallFault; `receipt` also with a ReceiptFault, and `proof` with a
- * ProofFault. `command`, `proof` and a linearizable `query` answer only once the protocol allows it.
+ * ProofFault. `command`, `proof` and a linearizable `query` respond only once the protocol allows it.
  */
 export type NodePosition = {
   readonly contract: string | null;
@@ -245,7 +249,7 @@ export type NodePosition = {
   readonly term: number | null;
 };
 
-export type Service = {
+export type NodeApi = {
   readonly store: StoreAccess;
   /**
    * Sends a request to the leader.
@@ -257,7 +261,7 @@ export type Service = {
     request: Request,
     forward: boolean,
     client?: Pick<AbortSignal, "aborted">,
-  ): Promise<Placed>;
+  ): Promise<CommandResult>;
   query<Value>(consistency: Consistency, query: Query<Value>): Promise<Value>;
   /** Whether any call has waited for a leader since then, by `performance.now()`. */
   readonly wasLeaderlessSince?: (sinceMs: number) => boolean;
@@ -266,12 +270,12 @@ export type Service = {
   /** See `ReadPoint`. */
   stateAgeMs(): number | null;
   status(): NodeStatus;
-  /** The part of the status that every answer of etcd's API carries. It is cheap to ask for. */
+  /** The part of the status that every response of etcd's API carries. It is cheap to read. */
   position(): NodePosition;
   members(): readonly MemberStatus[];
   /** The other members. */
   peers(): readonly PeerStatus[];
-  /** The last ones of this node's wallet, newest first. */
+  /** The latest transactions of this node's wallet, newest first. */
   transactions(): readonly Transaction[];
   /** Available at any time, also while the node starts. */
   live(): LiveReport;
@@ -280,14 +284,14 @@ export type Service = {
   /** @param index 1 or greater. For an entry that reveals leases, the caller must be allowed to see them. */
   receipt(index: number, mayRead: MayRead): Promise<Receipt>;
   /** Proves what a client's key holds now, or held a little later. May wait for the next checkpoint. */
-  proof(key: Bytes): Promise<Signed>;
+  proof(key: Bytes): Promise<SignedStateProof>;
   health(): Health;
   /** The cluster time, in milliseconds since the Unix epoch. Before there is a member, the wall clock. */
   timeMs(): number;
   /** How the wall clock compares with the chain and the other members; null before there is a member. */
   clock(): ClockStatus | null;
-  /** The parts outside the node that it has used, such as the chain. */
-  parts(): Promise<readonly PartStatus[]>;
+  /** The external dependencies that the node has used, such as the chain. */
+  parts(): Promise<readonly DependencyStatus[]>;
   /** The interface for a service that runs on this member. @throws CallError node.unavailable */
   at(definition: AnyService): AtMember;
   /**
@@ -301,7 +305,7 @@ export type Service = {
   /**
    * Verifies a workload's proof, and that `isUser` accepts the workload.
    *
-   * @throws CallError command.denied with the reason, as a rejected promise
+   * Rejects with CallError command.denied and the reason.
    */
   admit: VerifyWorkload;
   metrics(): Promise<string>;
@@ -322,9 +326,9 @@ export type LiveReport = {
   /** Its channels to the others; null if not known yet. */
   readonly peers: readonly PeerLink[] | null;
   /** The contract's own view, which may differ from what the nodes do; null if it has not been read yet. */
-  readonly contract: ContractSaid | null;
+  readonly contract: ContractSummary | null;
   /** The latest known mandates, newest first. */
-  readonly mandates: readonly MandateBegun[];
+  readonly mandates: readonly MandateStart[];
   /** This member's latest log lines about elections and members, oldest first. */
   readonly electionEvents: readonly ElectionEvent[];
   /** Commands committed per second, over about the last second; null for the first report. */
@@ -338,7 +342,7 @@ export type LiveReport = {
 };
 
 /** The contract's view, with members given by their slots. */
-export type ContractSaid = {
+export type ContractSummary = {
   readonly leader: number | null;
   readonly departing: readonly number[];
   readonly revoked: readonly number[];

@@ -1,4 +1,7 @@
-/** Answers and units as clients of earlier systems expect them. Where an answer can keep its own fields, it does. */
+/**
+ * Responses and units in the form that clients of earlier systems expect. A response keeps its own fields where
+ * possible.
+ */
 import type { z } from "zod";
 import type { overview } from "./jobs/totals.ts";
 import type { WorkerView } from "./workers/view.ts";
@@ -8,9 +11,9 @@ const mbPerGb = 1_024;
 const vramGbMax = 511;
 
 /** Those clients count in GB, but programs for our own releases send MB under the same name. */
-export function vramInMb(given: unknown): unknown {
-  const amount = typeof given === "string" || typeof given === "number" ? Number(given) : 0;
-  return amount > 0 && amount <= vramGbMax ? Math.ceil(amount * mbPerGb) : given;
+export function vramInMb(input: unknown): unknown {
+  const amount = typeof input === "string" || typeof input === "number" ? Number(input) : 0;
+  return amount > 0 && amount <= vramGbMax ? Math.ceil(amount * mbPerGb) : input;
 }
 
 export function asProvider(worker: WorkerView) {

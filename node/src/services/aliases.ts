@@ -2,7 +2,7 @@
  * Routes that clients of earlier systems know. Each stands for one of the services' or the node's own calls, with the
  * same permissions and errors. A signature covers the call as it is sent: with this path, and these names.
  */
-import type { Alias, Choice, Meaning } from "../framework/alias.ts";
+import type { Alias, AliasChoice, AliasTarget } from "../framework/alias.ts";
 import {
   asComputeNode,
   asProvider,
@@ -15,18 +15,18 @@ import {
 const paged = { offset: "skip" } as const;
 
 const change = "PATCH /api/v1/jobs/:id";
-const resume: Meaning = { to: change, defaults: { paused: false } };
+const resume: AliasTarget = { to: change, defaults: { paused: false } };
 
 /** The call that changes a job's status, by the requested status. Only a worker has a fence; a creator resumes. */
-const transitions: Choice["each"] = {
-  open: { to: "POST /api/v1/jobs/:id/release", lacking: [["fence"], resume] },
-  pending: { to: "POST /api/v1/jobs/:id/release", lacking: [["fence"], resume] },
+const transitions: AliasChoice["each"] = {
+  open: { to: "POST /api/v1/jobs/:id/release", fallback: [["fence"], resume] },
+  pending: { to: "POST /api/v1/jobs/:id/release", fallback: [["fence"], resume] },
   assigned: { to: "POST /api/v1/jobs/:id/assign" },
   preparing: { to: "POST /api/v1/jobs/:id/claim" },
   running: {
     to: "POST /api/v1/jobs/:id/heartbeat",
     defaults: { state: "running" },
-    lacking: [["fence"], resume],
+    fallback: [["fence"], resume],
   },
   paused: { to: change, defaults: { paused: true } },
   completed: { to: "POST /api/v1/jobs/:id/complete" },
@@ -35,22 +35,22 @@ const transitions: Choice["each"] = {
   disputed: { to: "POST /api/v1/jobs/:id/dispute" },
   cancelled: { to: "POST /api/v1/jobs/:id/cancel" },
   failed: { to: "POST /api/v1/jobs/:id/fail" },
-  // Only if its deadline has passed. Otherwise the job stays as it is, and the answer says so.
+  // Only if its deadline has passed. Otherwise the job stays as it is, and the response says so.
   expired: { to: "POST /api/v1/jobs/:id/expire" },
 };
 
-const providers: Meaning = {
+const providers: AliasTarget = {
   to: "GET /api/v1/workers",
   names: { ...paged, minVram: "minVramMb" },
   values: { minVram: { unit: "in GB below 512, else in MB", convert: vramInMb } },
   defaults: { onlineOnly: true },
-  answer: (workers: readonly never[]) => workers.map(asProvider),
+  mapResponse: (workers: readonly never[]) => workers.map(asProvider),
 };
 
 export const aliases: readonly Alias[] = [
-  { route: "GET /wallet-info", to: "GET /status", answer: walletInfo },
+  { route: "GET /wallet-info", to: "GET /status", mapResponse: walletInfo },
   { route: "GET /api/nodes", ...providers },
-  { route: "GET /api/nodes/:address", to: "GET /api/v1/workers/:address", answer: asProvider },
+  { route: "GET /api/nodes/:address", to: "GET /api/v1/workers/:address", mapResponse: asProvider },
   { route: "POST /api/nodes/query", ...providers },
   { route: "GET /api/jobs", to: "GET /api/v1/jobs", names: paged },
   { route: "GET /api/jobs/:id", to: "GET /api/v1/jobs/:id" },
@@ -65,12 +65,15 @@ export const aliases: readonly Alias[] = [
     route: "GET /api/reputation/:address/jobs",
     // Earlier releases listed the jobs here, and a program that asks for a page still gets it.
     to: "GET /api/v1/workers/:address/jobs",
-    lacking: [["skip", "limit"], { to: "GET /api/v1/workers/:address", answer: completedJobs }],
+    fallback: [
+      ["skip", "limit"],
+      { to: "GET /api/v1/workers/:address", mapResponse: completedJobs },
+    ],
   },
   {
     route: "GET /api/scheduler/stats",
     to: "GET /api/v1/jobs/stats/overview",
-    answer: schedulerStats,
+    mapResponse: schedulerStats,
   },
   { route: "GET /api/scheduler/jobs", to: "GET /api/v1/jobs", names: paged },
   { route: "POST /api/scheduler/jobs", to: "POST /api/v1/jobs" },
@@ -86,7 +89,7 @@ export const aliases: readonly Alias[] = [
     route: "GET /api/scheduler/nodes",
     to: "GET /api/v1/workers",
     names: paged,
-    answer: (workers: readonly never[]) => workers.map(asComputeNode),
+    mapResponse: (workers: readonly never[]) => workers.map(asComputeNode),
   },
   { route: "GET /api/idle-compute/devices", to: "GET /api/v1/devices", names: paged },
   {

@@ -1,12 +1,12 @@
 /** The built-in services. To add one, create its folder, and add it here. A node imports only those that it runs. */
 import type { AnyService } from "../framework/anyService.ts";
 import { service, table, z } from "../framework/service.ts";
-import { keyOf } from "../framework/tables.ts";
+import { serviceKey } from "../framework/tables.ts";
 import type { ReputationBook } from "./reputation/index.ts";
 
 // biome-ignore lint/performance/noBarrelFile: the rest of the node imports only this file of the services
 export { aliases } from "./aliases.ts";
-export { formerIncrementAt } from "./counter/former.ts";
+export { createLegacyIncrementReader as formerIncrementAt } from "./counter/former.ts";
 export { summaries } from "./summaries.ts";
 
 /** Systems outside the cluster; null if there is none. */
@@ -117,7 +117,7 @@ export async function loadBuiltIn(
 function guardOf(off: readonly string[]): AnyService {
   // Several services share the nonces of signed calls.
   const tables = [...off, "nonces"].map((name) => {
-    return [name, table(z.unknown(), { key: keyOf(name), guarded: true })] as const;
+    return [name, table(z.unknown(), { key: serviceKey(name), guarded: true })] as const;
   });
   return service("switched-off", Object.fromEntries(tables));
 }

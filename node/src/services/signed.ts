@@ -17,7 +17,7 @@ import * as Signature from "ox/Signature";
 import * as TypedData from "ox/TypedData";
 import { type Sent, table, z } from "../framework/service.ts";
 import type { WritableRows } from "../framework/tables.ts";
-import { keySignatureShape, signerOfHash } from "../walletSignature.ts";
+import { keySignatureShape, recoverHashSigner } from "../walletSignature.ts";
 import { type Domain, typedCall } from "./typedCall.ts";
 
 /** 0x and 40 hex digits, converted to lower case. */
@@ -118,5 +118,5 @@ export function addressOf(signer: Signer): string {
 
 /** null if the text is no valid signature. */
 export function signerOf(typed: TypedData.encode.Value, text: string): string | null {
-  return signerOfHash(TypedData.getSignPayload(typed), text);
+  return recoverHashSigner(TypedData.getSignPayload(typed), text);
 }

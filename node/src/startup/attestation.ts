@@ -8,14 +8,14 @@ import { openAttestation } from "../tee/attestation.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createPresenter } from "../tee/own/present.ts";
 import { QuoteError } from "../tee/quote/quote.ts";
-import type { NodeAttestation, NodeParts } from "./nodeParts.ts";
+import type { NodeAttestation, NodeContext } from "./nodeParts.ts";
 
 const withoutPccs =
   "revocations are not seen, and no quote is accepted once the kept collateral and COLLATERAL_GRACE_MS have run out";
 
 /** Proves this boot to members and clients, and verifies theirs. */
-export function attestBoots(
-  { config, files, identity, tlsKey, nodeState, log, metrics, signal }: NodeParts,
+export function startAttestation(
+  { config, files, identity, tlsKey, nodeState, log, metrics, signal }: NodeContext,
   enclave: Enclave,
   chain: ClusterChain,
   member: Member,
@@ -54,8 +54,8 @@ export function attestBoots(
 }
 
 /** @throws CallError node.unavailable while the node cannot make a quote yet */
-export async function attestTo(
-  { attestation, nodeState }: NodeParts,
+export async function getAttestation(
+  { attestation, nodeState }: NodeContext,
   nonce: string | null,
 ): Promise<Attestation> {
   if (attestation !== null) return await attestation.present(nonce);
@@ -65,7 +65,7 @@ export async function attestTo(
 
 /** @throws CallError command.denied; node.unavailable while the node cannot verify yet */
 export async function admitWorkload(
-  { attestation, nodeState }: NodeParts,
+  { attestation, nodeState }: NodeContext,
   ...args: Parameters<VerifyWorkload>
 ): Promise<AdmittedWorkload> {
   try {
@@ -75,6 +75,6 @@ export async function admitWorkload(
     const reason = error.message;
     throw new CallError({ code: "command.denied", reason }, reason, { cause: error });
   }
-  const reason = `it cannot judge quotes yet: the node waits for ${nodeState.waitingFor}`;
+  const reason = `it cannot verify quotes yet: the node waits for ${nodeState.waitingFor}`;
   throw new CallError({ code: "node.unavailable", reason }, reason);
 }

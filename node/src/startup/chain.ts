@@ -1,21 +1,21 @@
 import { type ClusterChain, openChain } from "../chain/chain.ts";
 import { registrationOf } from "../chain/contract/registration.ts";
 import { type Watch, watchChain } from "../chain/contract/watch.ts";
-import { addressWith } from "../config/placeholders.ts";
+import { fillPlaceholders } from "../config/placeholders.ts";
 import type { NoteProblem } from "../framework/atMember.ts";
 import type { ProveBoot, Verdicts } from "../runtime/attestation.ts";
-import { isCalm } from "../runtime/calls/leading.ts";
-import { enrol } from "../runtime/contract/enrol.ts";
-import { keepMandates } from "../runtime/contract/mandates.ts";
+import { isStable } from "../runtime/calls/leading.ts";
+import { registerWithNft } from "../runtime/contract/enrol.ts";
+import { trackMandates } from "../runtime/contract/mandates.ts";
 import { createNameLookup } from "../runtime/contract/nameLookup.ts";
-import { keepAttesting } from "../runtime/contract/reattest.ts";
+import { startReattestation } from "../runtime/contract/reattest.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { ChainView } from "../runtime/ports.ts";
 import { reportClusterChanges } from "../runtime/report/clusterChanges.ts";
 import { sha256Chain } from "../storage/digest.ts";
 import { withTokenNameFile } from "../storage/tokenNameFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
-import type { NodeParts } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeParts.ts";
 
 const weiPerGwei = 1_000_000_000n;
 const withoutChain =
@@ -23,7 +23,10 @@ const withoutChain =
 const withLagLimit =
   "writes stop after MAX_CHAIN_LAG_MS; changes of leader and members, events and payments wait";
 
-function noteOfChain({ config, nodeState }: Pick<NodeParts, "config" | "nodeState">): NoteProblem {
+function trackChainDependency({
+  config,
+  nodeState,
+}: Pick<NodeContext, "config" | "nodeState">): NoteProblem {
   const affects = config.maxChainLagMs === null ? withoutChain : withLagLimit;
   return nodeState.dependencies.add("chain", affects);
 }
@@ -33,11 +36,11 @@ function noteOfChain({ config, nodeState }: Pick<NodeParts, "config" | "nodeStat
  * ChainError chain.wrongContract
  */
 export async function findContract(
-  { config, log, metrics, nodeState, onWaiting, signal }: NodeParts,
+  { config, log, metrics, nodeState, onWaiting, signal }: NodeContext,
   { wallet, keyProof }: Enclave,
 ): Promise<ClusterChain> {
   onWaiting("the chain");
-  const note = noteOfChain({ config, nodeState });
+  const reportProblem = trackChainDependency({ config, nodeState });
   const chain = await openChain({
     rpcUrls: config.rpcUrls,
     rpcQuorum: config.rpcQuorum,
@@ -50,12 +53,12 @@ export async function findContract(
     log: log.child({ part: "chain" }),
     count: metrics.count,
     onWaiting(reason) {
-      note(reason);
+      reportProblem(reason);
       onWaiting(`the chain: ${reason}`);
     },
     signal,
   });
-  note(null);
+  reportProblem(null);
   return chain;
 }
 
@@ -63,13 +66,13 @@ export async function findContract(
  * Passes the contract's state to the member, and has boots verified again when its lists change.
  */
 export function watchContract(
-  parts: NodeParts,
+  context: NodeContext,
   chain: ClusterChain,
   member: Member,
   verdicts: Verdicts,
 ): Watch {
-  const { config, log, nodeState, signal } = parts;
-  const reattest = keepAttesting({
+  const { config, log, nodeState, signal } = context;
+  const reattest = startReattestation({
     verdicts,
     everyMs: config.reattestEveryMs,
     inUse: member.bootsInUse,
@@ -78,17 +81,17 @@ export function watchContract(
     log: log.child({ part: "attestation" }),
     signal,
   });
-  const describeView = describeViews(parts, chain);
-  const note = noteOfChain({ config, nodeState });
+  const reportView = createViewReporter(context, chain);
+  const reportProblem = trackChainDependency({ config, nodeState });
   return watchChain({
     chain,
     // Writes are refused when the view is too old, so read often enough.
     pollMs: Math.min(config.chainPollMs, (config.maxChainLagMs ?? Number.POSITIVE_INFINITY) / 2),
-    isCalm: () => isCalm(member.runner.replica()),
+    isCalm: () => isStable(member.runner.replica()),
     onView: (view) => {
       nodeState.chainProblem = null;
-      note(null);
-      describeView(view);
+      reportProblem(null);
+      reportView(view);
       const { mandate, leader, confirmed } = view.view;
       log.debug(
         { block: Number(view.block.number), mandate, leader, confirmed },
@@ -99,7 +102,7 @@ export function watchContract(
     },
     onError: ({ fault, message }) => {
       nodeState.chainProblem = message;
-      note(message);
+      reportProblem(message);
       log.warn({ fault }, "the contract could not be read");
     },
     signal,
@@ -107,8 +110,8 @@ export function watchContract(
 }
 
 /** Follows what is only shown to people: the members' names, how mandates began, and the log lines about both. */
-function describeViews(
-  { config, log, nodeState, elections, signal }: NodeParts,
+function createViewReporter(
+  { config, log, nodeState, elections, signal }: NodeContext,
   { chainId, contract, findTokenNames, readMandates }: ClusterChain,
 ): (view: ChainView) => void {
   const { names } = nodeState;
@@ -120,7 +123,7 @@ function describeViews(
   });
   const nameLookup = createNameLookup({ names, find, nowMs: () => performance.now(), log, signal });
   nodeState.nameLookup = nameLookup;
-  const mandates = keepMandates(readMandates, names, log);
+  const mandates = trackMandates(readMandates, names, log);
   nodeState.mandates = mandates;
   const namesSettled = nameLookup.settled;
   const reportChanges = reportClusterChanges({ elections, names, namesSettled, mandates });
@@ -132,18 +135,18 @@ function describeViews(
   };
 }
 
-/** Registers this boot and its addresses with the contract. */
+/** NFT registration: registers this boot and its addresses with the contract. */
 export function register(
-  { config, identity, log, onWaiting, signal }: NodeParts,
+  { config, identity, log, onWaiting, signal }: NodeContext,
   enclave: Enclave,
   chain: ClusterChain,
   prove: ProveBoot,
-): ReturnType<typeof enrol> {
+): ReturnType<typeof registerWithNft> {
   const { bootKey } = identity;
-  const endpoint = addressWith(config.endpoint, enclave);
-  const peerEndpoint = addressWith(config.peerEndpoint, enclave);
+  const endpoint = fillPlaceholders(config.endpoint, enclave);
+  const peerEndpoint = fillPlaceholders(config.peerEndpoint, enclave);
   const boot = { instanceId: enclave.instanceId, bootKey, endpoint, peerEndpoint };
-  return enrol({
+  return registerWithNft({
     chain,
     bootKey,
     endpoint,

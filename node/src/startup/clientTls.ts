@@ -7,7 +7,7 @@ import { certifyClientAuthority } from "../transport/certificate.ts";
 import { createTlsIdentity } from "../transport/identity.ts";
 
 /** The TLS settings for clients, and the hash of the key that the quote contains. */
-export async function clientTls({
+export async function createClientTls({
   config: { tls, endpoint, clientAuthority },
   files: { certificate },
 }: {

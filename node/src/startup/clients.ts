@@ -1,38 +1,38 @@
 import { hasStreams } from "../config/sharedPorts.ts";
 import { type HttpServer, httpLimits, startHttp } from "../http/server.ts";
 import type { ServerTls } from "../http/tls.ts";
-import { createService } from "../runtime/calls/answers.ts";
-import type { Service } from "../runtime/service.ts";
+import { createNodeApi } from "../runtime/calls/answers.ts";
+import type { NodeApi } from "../runtime/service.ts";
 import { aliases, summaries } from "../services/load.ts";
-import { loggingCalls } from "../telemetry/debugLog.ts";
+import { withCallLogging } from "../telemetry/debugLog.ts";
 import { certifyClient } from "../transport/certificate.ts";
-import { admitWorkload, attestTo } from "./attestation.ts";
-import type { NodeParts } from "./nodeParts.ts";
+import { admitWorkload, getAttestation } from "./attestation.ts";
+import type { NodeContext } from "./nodeParts.ts";
 
 const drainMs = 1_500;
 /** The gateway's connections to a CVM are also those of streams, so clients get only half. */
 const limitsBesideStreams = { ...httpLimits, gatewayConnectionsMax: 1_000 };
 
-/** The service for clients, and the server that provides it. */
-export type Clients = { readonly service: Service; readonly http: HttpServer };
+/** The node's API for clients, and the server that provides it. */
+export type Clients = { readonly service: NodeApi; readonly http: HttpServer };
 
 /** @throws ListenError */
-export async function serveClients(parts: NodeParts, tls: ServerTls | null): Promise<Clients> {
-  const { config, services, log, metrics, nodeState } = parts;
+export async function serveClients(context: NodeContext, tls: ServerTls | null): Promise<Clients> {
+  const { config, services, log, metrics, nodeState } = context;
   const { count, observe } = metrics;
   const isDebug = config.logLevel === "debug";
-  const plain = createService({
+  const plain = createNodeApi({
     nodeState,
     nowMs: () => performance.now(),
     callMsMax: config.callMsMax,
     chainLagMsMax: config.maxChainLagMs,
-    attest: (nonce) => attestTo(parts, nonce),
-    admit: (...args) => admitWorkload(parts, ...args),
+    attest: (nonce) => getAttestation(context, nonce),
+    admit: (...args) => admitWorkload(context, ...args),
     metrics: async () => metrics.render(),
     count,
     loopDelayMs: metrics.loopDelayMs,
   });
-  const service = isDebug ? loggingCalls(plain, log.child({ part: "calls" })) : plain;
+  const service = isDebug ? withCallLogging(plain, log.child({ part: "calls" })) : plain;
   const http = await startHttp({
     service,
     services,
@@ -40,7 +40,7 @@ export async function serveClients(parts: NodeParts, tls: ServerTls | null): Pro
     hasSnakeCase: config.hasSnakeCase,
     servicesOff: config.servicesOff,
     summaries,
-    callContract: async (to, data) => (await parts.callContract?.(to, data)) ?? null,
+    callContract: async (to, data) => (await context.callContract?.(to, data)) ?? null,
     certifyClient,
     host: config.httpHost,
     port: config.httpPort,

@@ -1,21 +1,21 @@
 import type { ClusterChain } from "../chain/chain.ts";
 import {
-  askMembersForTime,
   checkEveryMs,
   createClockMonitor,
+  fetchMemberTimes,
 } from "../runtime/clock/clockMonitor.ts";
 import type { Member } from "../runtime/memberTypes.ts";
-import type { NodeParts } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeParts.ts";
 
 /** Compares this machine's clock with the chain's and the other members' until the node stops. */
 export function monitorClock(
-  { log, signal }: NodeParts,
+  { log, signal }: NodeContext,
   chain: ClusterChain,
   member: Member,
 ): void {
   const check = createClockMonitor({
     clock: member.clock,
-    askMembers: () => askMembersForTime(member),
+    fetchMemberTimes: () => fetchMemberTimes(member),
     rpc: chain.call,
     log: log.child({ part: "clock" }),
   });

@@ -1,59 +1,62 @@
-import { wronglyLeftToHost } from "../config/leftToHost.ts";
-import { reasonOf } from "../errors.ts";
+import { findForbiddenHostVariables } from "../config/leftToHost.ts";
+import { getErrorMessage } from "../errors.ts";
 import { type Enclave, openEnclave } from "../tee/own/enclave.ts";
-import type { NodeParts } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeParts.ts";
 
 const withoutAgent =
   "no new quotes or secrets: this node cannot start, and members refuse its new channels once its last quote is old";
 
 /** Resolves once the guest agent has returned this node's identity. */
-export async function askGuestAgent({
+export async function connectToGuestAgent({
   config,
   files,
   log,
   nodeState: { dependencies },
   onWaiting,
   signal,
-}: NodeParts): Promise<Enclave> {
-  const note = dependencies.add("guest agent", withoutAgent);
+}: NodeContext): Promise<Enclave> {
+  const reportProblem = dependencies.add("guest agent", withoutAgent);
   const enclave = await openEnclave({
     endpoint: config.dstackEndpoint,
     walletSecret: files.walletSecret,
     log: log.child({ part: "tee" }),
     onWaiting(reason) {
-      note(reason);
+      reportProblem(reason);
       onWaiting(`the guest agent: ${reason}`);
     },
     signal,
   });
-  note(null);
+  reportProblem(null);
 
-  async function noted<Result>(call: Promise<Result>): Promise<Result> {
+  async function trackOutcome<Result>(call: Promise<Result>): Promise<Result> {
     try {
       const result = await call;
-      note(null);
+      reportProblem(null);
       return result;
     } catch (error) {
-      note(reasonOf(error));
+      reportProblem(getErrorMessage(error));
       throw error;
     }
   }
 
   // Minutes pass between two quotes. A key that nothing uses is the cheapest thing to ask for.
-  dependencies.addProbe(() => noted(enclave.secret("health")));
+  dependencies.addProbe(() => trackOutcome(enclave.secret("health")));
   return {
     ...enclave,
-    quote: (reportData) => noted(enclave.quote(reportData)),
-    secret: (path) => noted(enclave.secret(path)),
+    quote: (reportData) => trackOutcome(enclave.quote(reportData)),
+    secret: (path) => trackOutcome(enclave.secret(path)),
   };
 }
 
 /** Whether the host may choose whom this node trusts. The host would then control this member. */
-export function isInHostsHand({ log, onWaiting }: NodeParts, { allowedEnvs }: Enclave): boolean {
-  const wrongly = wronglyLeftToHost(allowedEnvs);
-  if (wrongly.length === 0) return false;
-  const why = `its app-compose.json lets the host set ${wrongly.join(", ")} (allowed_envs)`;
-  onWaiting(`nothing: ${why}; deploy one that \`npx dstack-cluster app-compose\` writes`);
-  log.error({ variables: wrongly }, `this node does not take part: ${why}`);
+export function isControlledByHost(
+  { log, onWaiting }: NodeContext,
+  { allowedEnvs }: Enclave,
+): boolean {
+  const unsafeVariables = findForbiddenHostVariables(allowedEnvs);
+  if (unsafeVariables.length === 0) return false;
+  const problem = `its app-compose.json lets the host set ${unsafeVariables.join(", ")} (allowed_envs)`;
+  onWaiting(`nothing: ${problem}; deploy one that \`npx dstack-cluster app-compose\` writes`);
+  log.error({ variables: unsafeVariables }, `this node does not take part: ${problem}`);
   return true;
 }

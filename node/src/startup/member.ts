@@ -6,42 +6,42 @@ import {
 } from "../chain/signed/checkpointTypedData.ts";
 import { signText } from "../chain/signed/signatures.ts";
 import { createVoteRecoverer, createVoteSigner } from "../chain/signed/votes.ts";
-import { addressWith } from "../config/placeholders.ts";
+import { fillPlaceholders } from "../config/placeholders.ts";
 import { protocolSettings } from "../config/protocol.ts";
 import type { Setup } from "../consensus/state/replica.ts";
-import { hereAt } from "../runtime/hosting/atMember.ts";
+import { createMemberServices } from "../runtime/hosting/atMember.ts";
 import type { MemberServices } from "../runtime/hosting/memberServices.ts";
 import { startMember } from "../runtime/member.ts";
 import type { Member } from "../runtime/memberTypes.ts";
-import { hereOf } from "../runtime/nodeState.ts";
-import { written } from "../runtime/proofs/proof.ts";
+import { requireMemberServices } from "../runtime/nodeState.ts";
+import { toProofJson } from "../runtime/proofs/proof.ts";
 import { aliases, formerIncrementAt } from "../services/load.ts";
 import { makeSalt, sha256Bytes, sha256Chain, sha256Tree } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { walletOf } from "../tee/own/wallet.ts";
 import type { Clients } from "./clients.ts";
-import type { NodeParts } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeParts.ts";
 
 /**
  * Creates this node's member and connects it to the adapters. Resolves once its snapshot is read.
  */
-export async function becomeMember(
-  parts: NodeParts,
+export async function createMember(
+  context: NodeContext,
   enclave: Enclave,
   chain: ClusterChain,
 ): Promise<Member> {
-  const { config, services, log, metrics, onHalt, onWaiting, identity, journal } = parts;
+  const { config, services, log, metrics, onHalt, onWaiting, identity, journal } = context;
   onWaiting("its snapshot");
   const { wallet } = enclave;
   const setup: Setup = {
     ...protocolSettings(config),
-    retainedBytesMax: parts.quotas.logBytes,
+    retainedBytesMax: context.quotas.logBytes,
     self: { member: wallet.address, bootKey: identity.bootKey },
     contractVersion: chain.contractVersion,
     digest: sha256Chain,
     treeHash: sha256Tree,
   };
-  const url = addressWith(config.endpoint, enclave);
+  const url = fillPlaceholders(config.endpoint, enclave);
   const member = await startMember({
     setup,
     journal,
@@ -50,26 +50,26 @@ export async function becomeMember(
     recoverVoter: createVoteRecoverer(chain),
     signCheckpoint: createCheckpointSigner(chain, wallet),
     recoverCheckpointSigner: createCheckpointSignerRecoverer(chain),
-    refreshView: () => parts.watch?.refresh(),
-    hurryView: () => parts.watch?.hurry(),
+    refreshView: () => context.watch?.refresh(),
+    hurryView: () => context.watch?.hurry(),
     sha256: sha256Bytes,
     makeSalt,
     rootPassword: config.rootPassword,
     services,
     aliases,
-    answerMember: async (...args) => hereOf(parts.nodeState).answer(...args),
+    answerMember: async (...args) => requireMemberServices(context.nodeState).answer(...args),
     formerRecordOf: formerIncrementAt(url),
     url,
     secretOf: enclave.secret,
     shareWallet: (key, rpcUrls) => chain.share(walletOf(Buffer.from(key, "hex")), rpcUrls),
-    quotaBytes: parts.quotas.memoryBytes,
-    diskQuotaBytes: parts.quotas.diskBytes,
+    quotaBytes: context.quotas.memoryBytes,
+    diskQuotaBytes: context.quotas.diskBytes,
     snapshotEvery: config.snapshotEvery,
     callMsMax: config.callMsMax,
     waitingMax: 4_096,
     log: log.child({ part: "consensus" }),
-    names: parts.nodeState.names,
-    elections: parts.elections,
+    names: context.nodeState.names,
+    elections: context.elections,
     count: metrics.count,
     onHalt,
     onRestoring: (share) =>
@@ -80,21 +80,21 @@ export async function becomeMember(
 }
 
 /** The interface for services that run on this member. */
-export function placeForServices(
-  { config, services, log, nodeState, signal }: NodeParts,
+export function connectServices(
+  { config, services, log, nodeState, signal }: NodeContext,
   enclave: Enclave,
   { call, chainId, contract }: ClusterChain,
   member: Member,
   { service, http }: Clients,
 ): MemberServices {
-  return hereAt({
+  return createMemberServices({
     services,
     member,
     signal,
     secretOf: enclave.secret,
     rpc: call,
-    endpoint: addressWith(config.endpoint, enclave),
-    prove: async (key) => written(await service.proof(key)),
+    endpoint: fillPlaceholders(config.endpoint, enclave),
+    prove: async (key) => toProofJson(await service.proof(key)),
     signText: (text) => signText(enclave.wallet, text),
     quoteText: (text) => enclave.quote(sha256(Buffer.from(text))),
     chain: { chainId, contract, confirmations: config.confirmations },

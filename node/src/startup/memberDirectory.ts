@@ -2,16 +2,16 @@ import type { NodeState } from "../runtime/nodeState.ts";
 import type { MemberDirectory } from "../telemetry/withMembers.ts";
 
 /** The names and slots for log lines. A name that is about to arrive is left out, so that it does not change later. */
-export function memberDirectory(nodeState: NodeState): MemberDirectory {
+export function createMemberDirectory(nodeState: NodeState): MemberDirectory {
   const { names } = nodeState;
   return {
     ownWallet: () => nodeState.identity?.wallet,
-    nameOf(wallet) {
-      const tokenId = names.tokenOf(wallet);
+    findName(wallet) {
+      const tokenId = names.findToken(wallet);
       if (tokenId === undefined || nodeState.nameLookup?.isExpected(tokenId)) return undefined;
       return names.ofToken(tokenId);
     },
-    slotOf: (wallet) =>
+    findSlot: (wallet) =>
       nodeState.member?.chainView()?.view.members.find(({ id }) => id === wallet)?.slot,
   };
 }

@@ -1,4 +1,4 @@
-/** The parts that a node has from the start. Other parts follow as the chain and peers answer. */
+/** The components that a node has from the start. Others are added as the chain and the peers respond. */
 
 import type { Watch } from "../chain/contract/watch.ts";
 import type { Config } from "../config/config.ts";
@@ -24,7 +24,7 @@ export type NodeOptions = {
   readonly onHalt: (exitCode: number, why: string) => void;
 };
 
-export type NodeParts = NodeOptions & {
+export type NodeContext = NodeOptions & {
   readonly identity: BootIdentity;
   /** The hash of the clients' TLS key, as in quotes. */
   readonly tlsKey: string;
@@ -36,9 +36,9 @@ export type NodeParts = NodeOptions & {
   readonly onWaiting: (reason: string | null) => void;
   /** Aborts when the node stops. */
   readonly signal: AbortSignal;
-  /** null until the chain has answered. */
+  /** null until the chain has responded. */
   attestation: NodeAttestation | null;
-  /** null until the chain has answered. */
+  /** null until the chain has responded. */
   callContract: CallContract | null;
   /** null until there are peers. */
   watch: Watch | null;

@@ -8,17 +8,17 @@ import { sha256Chain } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { openPeers } from "../transport/peers.ts";
 import { createEndpointProbe } from "../transport/probeEndpoint.ts";
-import type { NodeAttestation, NodeParts } from "./nodeParts.ts";
+import type { NodeAttestation, NodeContext } from "./nodeParts.ts";
 
 /** Opens the channel to the other members. @throws Error when its address cannot be listened on */
-export async function meetPeers(
-  parts: NodeParts,
+export async function connectToPeers(
+  context: NodeContext,
   { wallet }: Enclave,
   { chainId, contract }: ClusterChain,
   { prove, verdicts }: NodeAttestation,
   member: Member,
 ): Promise<Peers> {
-  const { config, identity, log, metrics } = parts;
+  const { config, identity, log, metrics } = context;
   // Loaded first: the peers' events must not come before the caller has the peers.
   const streams = hasStreams(config) ? await import("./streams.ts") : null;
   const peers = await openPeers({
@@ -35,12 +35,12 @@ export async function meetPeers(
     count: metrics.count,
     observe: metrics.observe,
   });
-  streams?.startStreams(parts, member, peers.forStreams);
+  streams?.startStreams(context, member, peers.forStreams);
   return peers;
 }
 
 /** Probes the leader's client endpoint until the node stops. */
-export function monitorEndpoints({ config, signal }: NodeParts, member: Member): void {
+export function monitorEndpoints({ config, signal }: NodeContext, member: Member): void {
   const probeRound = createEndpointMonitor({
     probe: createEndpointProbe(config.httpPort),
     members: () => member.chainView()?.view.members ?? [],

@@ -3,7 +3,7 @@
  */
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { ClusterError, reasonOf } from "../errors.ts";
+import { ClusterError, getErrorMessage } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import { loadBuiltIn, nothingOutside, type Outside, refuseSwitchingOff } from "../services/load.ts";
 
@@ -23,22 +23,22 @@ export async function loadServices(
   const refusal = refuseSwitchingOff(off, outside);
   if (refusal !== null)
     throw new ServicesError({ code: "services.unusable" }, `SERVICES_OFF: ${refusal}`);
-  const own = await loadBuiltIn(outside, off);
+  const builtIn = await loadBuiltIn(outside, off);
   const loaded = (await Promise.all(files.map(load))).flat();
   for (const [at, { name }] of loaded.entries()) {
-    const isTwice = loaded.findIndex((other) => other.name === name) < at;
-    if (isTwice) throw unusable(`two services are named "${name}"`);
+    const isDuplicate = loaded.findIndex((other) => other.name === name) < at;
+    if (isDuplicate) throw servicesError(`two services are named "${name}"`);
   }
-  return [...own.filter(({ name }) => loaded.every((other) => other.name !== name)), ...loaded];
+  return [...builtIn.filter(({ name }) => loaded.every((other) => other.name !== name)), ...loaded];
 }
 
 async function load(file: string): Promise<readonly AnyService[]> {
   const exported = await import(pathToFileURL(resolve(file)).href).catch((error: unknown) => {
-    throw unusable(`${file} cannot be loaded: ${reasonOf(error)}`);
+    throw servicesError(`${file} cannot be loaded: ${getErrorMessage(error)}`);
   });
   const found = new Set(Object.values(exported).filter(isService));
   if (found.size > 0) return [...found];
-  throw unusable(`${file} exports no service: expected one that service() made`);
+  throw servicesError(`${file} exports no service: expected one that service() made`);
 }
 
 function isService(exported: unknown): exported is AnyService {
@@ -46,6 +46,6 @@ function isService(exported: unknown): exported is AnyService {
   return "calls" in exported && "fields" in exported && "effects" in exported;
 }
 
-function unusable(why: string): ServicesError {
-  return new ServicesError({ code: "services.unusable" }, `SERVICES: ${why}`);
+function servicesError(reason: string): ServicesError {
+  return new ServicesError({ code: "services.unusable" }, `SERVICES: ${reason}`);
 }

@@ -2,26 +2,26 @@
 import type { BootKey, MemberId } from "../consensus/state/ids.ts";
 import { validBoot } from "../consensus/state/membership.ts";
 import type { Replica } from "../consensus/state/replica.ts";
-import { memberOf } from "../consensus/state/roster.ts";
+import { findMember } from "../consensus/state/roster.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { StreamAccess } from "../transport/peers.ts";
-import { createEntrances } from "../transport/streams/entrances.ts";
+import { createStreamListeners } from "../transport/streams/entrances.ts";
 import { sharePorts } from "../transport/streams/sharedPorts.ts";
 import { createStreams } from "../transport/streams/streams.ts";
-import type { NodeParts } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeParts.ts";
 
-export function startStreams(parts: NodeParts, member: Member, access: StreamAccess): void {
-  const { config, identity, metrics, nodeState, signal } = parts;
+export function startStreams(context: NodeContext, member: Member, access: StreamAccess): void {
+  const { config, identity, metrics, nodeState, signal } = context;
   const { replica } = member.runner;
   const self = replica().setup.self.member;
-  const bootOf = (id: MemberId) => bootForStreams(replica(), id);
-  const streams = createStreams({ identity, self, access, bootOf, count: metrics.count });
+  const bootOf = (id: MemberId) => findBootForStreams(replica(), id);
+  const streams = createStreams({ identity, self, access, findBoot: bootOf, count: metrics.count });
   signal.addEventListener("abort", streams.close, { once: true });
   const { failed } = access.rejections;
   nodeState.streams = {
     host: config.httpHost,
     offer: streams.offer,
-    createEntrances: () => createEntrances(streams, failed),
+    createEntrances: () => createStreamListeners(streams, failed),
   };
   if (config.sharedPorts.length === 0) return;
   void sharePorts({
@@ -37,11 +37,11 @@ export function startStreams(parts: NodeParts, member: Member, access: StreamAcc
 }
 
 /** Nodes that wait to be admitted, and members that are being removed, have a channel but get no streams. */
-export function bootForStreams(
+export function findBootForStreams(
   { view, membership, refused }: Pick<Replica, "view" | "membership" | "refused">,
   id: MemberId,
 ): BootKey | null {
-  if (view === null || memberOf(view.roster, id) === undefined) return null;
+  if (view === null || findMember(view.roster, id) === undefined) return null;
   const key = validBoot(membership, view.roster, id);
   return key === undefined || refused.has(key) || view.revoked.includes(id) ? null : key;
 }

@@ -4,70 +4,75 @@
  * @returns the outcome; the writes are in the transaction
  */
 
-import { reasonOf } from "../errors.ts";
-import { bytesIn } from "../store/codec.ts";
+import { getErrorMessage } from "../errors.ts";
+import { encodeLatin1 } from "../store/codec.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { Steps } from "../store/steps.ts";
 import { ValueUnavailableError } from "../store/storedValues.ts";
 import { EtcdError, isDenial } from "./etcd/errors.ts";
-import { everything } from "./etcd/rights.ts";
+import { allRights } from "./etcd/rights.ts";
 import { MalformedError } from "./etcd/wire.ts";
 import { type Handlers, handle } from "./handlers.ts";
-import { recall, remember } from "./idempotency.ts";
+import { findOutcome, rememberOutcome } from "./idempotency.ts";
 import type { Applied, CommandFault, Outcome } from "./outcome.ts";
 import type { Request } from "./request.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** How an earlier release remembered a request under its idempotency key, in another form than today's. */
-export type FormerRecord = {
+export type LegacyRecord = {
   /** The fingerprint is this text's hash. */
   readonly text: string;
   /** The remembered result in today's form. */
-  readonly resultOf: (outcome: Applied) => string;
+  readonly convertResult: (outcome: Applied) => string;
 };
 
-export type CarryOutOptions = {
+export type ExecuteOptions = {
   readonly sha256: Sha256;
   /** How many idempotency keys are remembered; the usual number if not given. */
   readonly keysMax?: number | undefined;
   /** The handlers of services added to etcd's API. */
   readonly handlers?: Handlers;
   /** @returns null if earlier releases remembered this request as it is remembered today */
-  readonly formerRecordOf?: ((request: Request) => FormerRecord | null) | undefined;
+  readonly formerRecordOf?: ((request: Request) => LegacyRecord | null) | undefined;
 };
 
-export function* carryOut(
+export function* executeRequest(
   transaction: Transaction,
   request: Request,
-  { sha256, keysMax, handlers, formerRecordOf }: CarryOutOptions,
+  { sha256, keysMax, handlers, formerRecordOf }: ExecuteOptions,
 ): Steps<Outcome> {
   const { idempotencyKey: key } = request;
-  if (key === null) return yield* run(transaction, request, { added: handlers });
-  const fingerprint = sha256(bytesIn(`${request.service} ${request.command}`));
-  const known = recall(transaction, key);
+  if (key === null) return yield* runHandler(transaction, request, { added: handlers });
+  const fingerprint = sha256(encodeLatin1(`${request.service} ${request.command}`));
+  const known = findOutcome(transaction, key);
   if (known !== null) {
     // Return the earlier outcome only to a caller who may still make this request.
-    if (transaction.rights !== everything) {
-      const again = yield* run(transaction, request, { added: handlers, isRepeated: true });
+    if (transaction.rights !== allRights) {
+      const repeated = yield* runHandler(transaction, request, {
+        added: handlers,
+        isRepeated: true,
+      });
       yield* transaction.undo();
-      if (again.kind === "refused" && again.fault.code === "command.denied") return again;
+      if (repeated.kind === "refused" && repeated.fault.code === "command.denied") return repeated;
     }
     if (known.fingerprint === fingerprint) return known.outcome;
-    const former = formerRecordOf?.(request) ?? null;
-    if (former === null || known.fingerprint !== sha256(bytesIn(former.text))) {
+    const legacy = formerRecordOf?.(request) ?? null;
+    if (legacy === null || known.fingerprint !== sha256(encodeLatin1(legacy.text))) {
       return { kind: "refused", fault: { code: "idempotency.mismatch", key } };
     }
     const { outcome } = known;
-    return outcome.kind === "refused" ? outcome : { ...outcome, result: former.resultOf(outcome) };
+    return outcome.kind === "refused"
+      ? outcome
+      : { ...outcome, result: legacy.convertResult(outcome) };
   }
-  const outcome = yield* run(transaction, request, { added: handlers });
+  const outcome = yield* runHandler(transaction, request, { added: handlers });
   // A request that failed because of a defect, or was denied, may succeed another time.
   if (outcome.kind === "applied" || outcome.fault.code === "command.refused") {
     const { index } = transaction.place;
     try {
-      remember(transaction, key, { index, fingerprint, outcome }, keysMax);
+      rememberOutcome(transaction, key, { index, fingerprint, outcome }, keysMax);
     } catch (error) {
-      // After what the request wrote, there is no room left for its answer.
+      // After what the request wrote, there is no room left for its response.
       yield* transaction.undo();
       if (!(error instanceof EtcdError)) throw error;
       return { kind: "refused", fault: { code: "command.refused", reason: error.message } };
@@ -76,29 +81,29 @@ export function* carryOut(
   return outcome;
 }
 
-function* run(
+function* runHandler(
   transaction: Transaction,
   request: Request,
-  how: { readonly added: Handlers | undefined; readonly isRepeated?: boolean },
+  options: { readonly added: Handlers | undefined; readonly isRepeated?: boolean },
 ): Steps<Outcome> {
   try {
-    const begun = handle(transaction, request, how);
-    const ran = "kind" in begun ? begun : yield* begun;
-    if (ran.kind === "applied") {
+    const started = handle(transaction, request, options);
+    const handled = "kind" in started ? started : yield* started;
+    if (handled.kind === "applied") {
       transaction.requireRoom();
       const { index, term } = transaction.place;
-      return { kind: "applied", index, term, result: ran.result };
+      return { kind: "applied", index, term, result: handled.result };
     }
     yield* transaction.undo();
-    return { kind: "refused", fault: { code: "command.refused", reason: ran.reason } };
+    return { kind: "refused", fault: { code: "command.refused", reason: handled.reason } };
   } catch (error) {
     yield* transaction.undo();
-    return { kind: "refused", fault: faultOf(error, request) };
+    return { kind: "refused", fault: toFault(error, request) };
   }
 }
 
 /** Nothing that a service throws may escape: it would end the node. */
-function faultOf(error: unknown, { service }: Request): CommandFault {
+function toFault(error: unknown, { service }: Request): CommandFault {
   try {
     if (error instanceof EtcdError || error instanceof MalformedError) {
       const code = isDenial(error) ? "command.denied" : "command.refused";
@@ -110,5 +115,5 @@ function faultOf(error: unknown, { service }: Request): CommandFault {
   } catch {
     // Reading the thrown value can itself throw.
   }
-  return { code: "command.failed", reason: `${service}: ${reasonOf(error)}` };
+  return { code: "command.failed", reason: `${service}: ${getErrorMessage(error)}` };
 }

@@ -7,33 +7,33 @@
  * 3: snapshots are manifests of files, and values in files no longer count as memory.
  */
 import { ClusterError } from "../errors.ts";
-import { bytesOf } from "../store/bytes.ts";
+import { toBytes } from "../store/bytes.ts";
 import type { Moment, Store } from "../store/store.ts";
-import { lookupIn } from "./etcd/rights.ts";
+import { createLookup } from "./etcd/rights.ts";
 import { encodeRequest } from "./request.ts";
 
 /** The newest version that this program supports. */
 export const newestVersion = 3;
 /** From this version on, entries name their author. */
-export const withAuthors = 2;
+export const authorsVersion = 2;
 /** From this version on, two callers may use the same idempotency key. */
-export const withOwnKeys = 2;
+export const perCallerKeysVersion = 2;
 /**
  * From this version on, checkpoints in the log are known to hold today's state hash. Before, another one was used for
  * a while, and nothing distinguishes the two.
  */
-export const withStateHash = 2;
+export const stateHashVersion = 2;
 /** From this version on, every member can read a snapshot that is a manifest. */
-export const withManifests = 3;
+export const manifestsVersion = 3;
 
-export const versionKey = bytesOf("clusterVersion");
+export const versionKey = toBytes("clusterVersion");
 
 /** @param at the moment as of which to read the version; the newest one, committed or not, if not given */
-export function clusterVersionIn(store: Store, at?: Pick<Moment, "system">): number {
-  return Number(lookupIn(store, at?.system ?? Number.POSITIVE_INFINITY)(versionKey) ?? 1);
+export function readClusterVersion(store: Store, at?: Pick<Moment, "system">): number {
+  return Number(createLookup(store, at?.system ?? Number.POSITIVE_INFINITY)(versionKey) ?? 1);
 }
 
-export function raiseRequest(version: number): Uint8Array {
+export function encodeRaiseVersion(version: number): Uint8Array {
   const by = { caller: null, idempotencyKey: null };
   return encodeRequest({ ...by, service: "cluster-version", command: String(version) });
 }
@@ -45,8 +45,8 @@ export class VersionError extends ClusterError<{
 }> {}
 
 /** @throws VersionError when entries may need a version that this program does not support */
-export function requireKnown(store: Store, known = newestVersion): void {
-  const version = clusterVersionIn(store);
+export function requireSupportedVersion(store: Store, known = newestVersion): void {
+  const version = readClusterVersion(store);
   if (version <= known) return;
   throw new VersionError(
     { code: "version.unknown", version, known },

@@ -1,9 +1,12 @@
-/** A number that only grows. Its key is like any other, and the value is the number in digits. */
-import { type Bytes, bytesOf, only } from "../store/bytes.ts";
+/**
+ * The counter of the first releases, kept so that their logs and requests still work. It is a number that only grows.
+ * Its key is like any other, and the value is the number in digits.
+ */
+import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import type { Outcome } from "./handlerTypes.ts";
 import type { Transaction } from "./transaction.ts";
 
-export const counterKey = bytesOf("dstack-cluster/counter");
+export const counterKey = toBytes("dstack-cluster/counter");
 export const byMin = 1;
 export const byMax = 2 ** 31 - 1;
 
@@ -13,7 +16,7 @@ export function isIncrement(by: number): boolean {
 }
 
 /** @param value the value of `counterKey`; null if it is not set */
-export function countOf(value: Bytes | null): number | null {
+export function parseCount(value: Bytes | null): number | null {
   return value === null ? 0 : readInteger(value);
 }
 
@@ -23,9 +26,9 @@ export function increment(transaction: Transaction, command: string): Outcome {
   if (by === null || !isIncrement(by)) {
     return { kind: "refused", reason: "not a command of counter" };
   }
-  transaction.rights.requireWrite(only(counterKey));
-  const held = transaction.get("data", counterKey)?.value ?? null;
-  const count = countOf(held);
+  transaction.rights.requireWrite(singleKey(counterKey));
+  const stored = transaction.get("data", counterKey)?.value ?? null;
+  const count = parseCount(stored);
   if (count === null) {
     const reason = `the key ${counterKey} holds no number: somebody wrote it by another way`;
     return { kind: "refused", reason };
@@ -36,7 +39,7 @@ export function increment(transaction: Transaction, command: string): Outcome {
     const reason = `the counter stands at ${count} and holds ${most}: ${by} is too much`;
     return { kind: "refused", reason };
   }
-  transaction.put("data", counterKey, bytesOf(String(value)));
+  transaction.put("data", counterKey, toBytes(String(value)));
   return { kind: "applied", result: String(value) };
 }
 

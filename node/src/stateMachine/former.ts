@@ -6,46 +6,57 @@
  * The first entry in the present format ends this for good.
  */
 import { term } from "../consensus/state/ids.ts";
-import { bytesOf, noBytes } from "../store/bytes.ts";
-import { bytesIn, isReadWhole, reader, readNumber, readText } from "../store/codec.ts";
-import { firstRevision, lay, unlay, versionAt, visitKeys } from "../store/keyspace.ts";
+import { noBytes, toBytes } from "../store/bytes.ts";
+import { encodeLatin1, isFullyRead, reader, readNumber, readText } from "../store/codec.ts";
+import {
+  firstRevision,
+  removeBaseVersion,
+  setBaseVersion,
+  versionAt,
+  visitKeys,
+} from "../store/keyspace.ts";
 import { countWithin } from "../store/sortedRuns.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import { finish } from "../store/steps.ts";
 import { emptyStore, type Store } from "../store/store.ts";
 import type { Version } from "../store/version.ts";
 import { type SpaceName, saltBytes } from "../store/writes.ts";
-import { carryOut } from "./carryOut.ts";
+import { executeRequest } from "./carryOut.ts";
 import { counterKey } from "./counter.ts";
-import { everything } from "./etcd/rights.ts";
-import { forget, remember } from "./idempotency.ts";
+import { allRights } from "./etcd/rights.ts";
+import { forgetOutcomes, rememberOutcome } from "./idempotency.ts";
 import type { Outcome } from "./outcome.ts";
 import { decodeRequest } from "./request.ts";
-import { type Place, type Transaction, timeless } from "./transaction.ts";
+import { type EntryPosition, type Transaction, timeless } from "./transaction.ts";
 
 /** An idempotency key was remembered for this many entries. */
 export const windowEntries = 100_000;
 /** The same on every member. It need not be secret, as the log showed the values to everybody. */
-const noSalt = bytesOf("\0".repeat(saltBytes));
+const noSalt = toBytes("\0".repeat(saltBytes));
 
 /** Called for each key that changed. */
-export type Note = (space: SpaceName, version: Version) => void;
+export type OnChange = (space: SpaceName, version: Version) => void;
 
 /** @returns the outcome; null when this is not a command, and changed nothing */
-export function applyFormer(
+export function applyLegacyEntry(
   store: Store,
   payload: Uint8Array,
-  { place, note, sha256 }: { readonly place: Place; readonly note: Note; readonly sha256: Sha256 },
+  {
+    place,
+    note,
+    sha256,
+  }: { readonly place: EntryPosition; readonly note: OnChange; readonly sha256: Sha256 },
 ): Outcome | null {
-  const transaction = layingTransaction(store, place, note);
+  const transaction = createLegacyTransaction(store, place, note);
   const request = decodeRequest(payload);
-  const outcome = request === null ? null : finish(carryOut(transaction, request, { sha256 }));
-  forget(transaction, Number.POSITIVE_INFINITY, place.index - windowEntries + 1);
+  const outcome =
+    request === null ? null : finish(executeRequest(transaction, request, { sha256 }));
+  forgetOutcomes(transaction, Number.POSITIVE_INFINITY, place.index - windowEntries + 1);
   return outcome;
 }
 
 /** A counter's state, with its idempotency keys, oldest first. */
-export type FormerState = {
+export type LegacyState = {
   readonly count: number;
   readonly keys: readonly {
     readonly key: string;
@@ -63,13 +74,13 @@ export type FormerState = {
  *
  * @returns null when the bytes are not such a snapshot
  */
-export function readFormerState(bytes: Uint8Array): FormerState | null {
+export function readLegacyState(bytes: Uint8Array): LegacyState | null {
   const from = reader(bytes);
   if (readNumber(from, 1) !== 1 || readNumber(from, 1) !== 1) return null;
   const [name, version, count] = [readText(from), readNumber(from, 4), Number(readText(from))];
   if (name !== "counter" || version !== 1 || !Number.isSafeInteger(count)) return null;
   readNumber(from, 6);
-  const keys: FormerState["keys"][number][] = [];
+  const keys: LegacyState["keys"][number][] = [];
   for (let left = readNumber(from, 4); left > 0 && !from.failed; left -= 1) {
     const [key, index, command] = [readText(from), readNumber(from, 6), readText(from)];
     const outcome: Outcome =
@@ -78,30 +89,34 @@ export function readFormerState(bytes: Uint8Array): FormerState | null {
         : { kind: "refused", fault: { code: "command.refused", reason: readText(from) } };
     keys.push({ key, index, command, outcome });
   }
-  return isReadWhole(from) ? { count, keys } : null;
+  return isFullyRead(from) ? { count, keys } : null;
 }
 
 /** @param index the snapshot's last index. @returns null when the bytes are not such a snapshot */
-export function decodeFormer(bytes: Uint8Array, index: number, sha256: Sha256): Store | null {
-  const state = readFormerState(bytes);
+export function decodeLegacySnapshot(
+  bytes: Uint8Array,
+  index: number,
+  sha256: Sha256,
+): Store | null {
+  const state = readLegacyState(bytes);
   if (state === null) return null;
   const store = emptyStore();
   const place = { index, term: term(0), timeMs: 0 };
-  const transaction = layingTransaction(store, place, () => undefined);
+  const transaction = createLegacyTransaction(store, place, () => undefined);
   // A counter that was never raised has no key.
-  if (state.count !== 0) transaction.put("data", counterKey, bytesOf(String(state.count)));
-  for (const { key, command, ...kept } of state.keys) {
-    remember(transaction, key, { ...kept, fingerprint: sha256(bytesIn(command)) });
+  if (state.count !== 0) transaction.put("data", counterKey, toBytes(String(state.count)));
+  for (const { key, command, ...record } of state.keys) {
+    rememberOutcome(transaction, key, { ...record, fingerprint: sha256(encodeLatin1(command)) });
   }
-  forget(transaction, Number.POSITIVE_INFINITY, index - windowEntries + 1);
+  forgetOutcomes(transaction, Number.POSITIVE_INFINITY, index - windowEntries + 1);
   return store;
 }
 
 /** Writes keys as they were before the first revision. */
-function layingTransaction(store: Store, place: Place, note: Note): Transaction {
+function createLegacyTransaction(store: Store, place: EntryPosition, note: OnChange): Transaction {
   const newest = Number.POSITIVE_INFINITY;
-  const visit: Transaction["visit"] = (space, interval, take) =>
-    visitKeys(store[space], interval, newest, take);
+  const visit: Transaction["visit"] = (space, interval, onVersion) =>
+    visitKeys(store[space], interval, newest, onVersion);
   return {
     place,
     store,
@@ -113,30 +128,30 @@ function layingTransaction(store: Store, place: Place, note: Note): Transaction 
     put(space, key, value) {
       const revisions = { createRevision: firstRevision, modRevision: firstRevision, version: 1 };
       const written = { key, value, ...revisions, lease: noBytes, salt: noSalt, previous: null };
-      note(space, lay(store[space], written));
+      note(space, setBaseVersion(store[space], written));
     },
     delete(space, interval) {
       const deleted: Version[] = [];
       visit(space, interval, (version) => deleted.push(version) > 0);
       for (const version of deleted) {
-        unlay(store[space], version.key);
+        removeBaseVersion(store[space], version.key);
         note(space, { ...version, value: null, version: 0 });
       }
     },
-    deleteInSteps: notInFormerLogs,
-    visitInSteps: notInFormerLogs,
+    deleteInSteps: notInLegacyLogs,
+    visitInSteps: notInLegacyLogs,
     compact: () => undefined,
     leaseTimes: timeless,
     formerTerm: null,
     lookup: () => null,
     caller: null,
-    rights: everything,
+    rights: allRights,
     requireRoom: () => undefined,
     // The only service in these logs writes last.
     *undo() {},
   };
 }
 
-function notInFormerLogs(): never {
+function notInLegacyLogs(): never {
   throw new Error("a log of version 0.1 has only commands of the counter");
 }

@@ -10,7 +10,7 @@ import type { Transaction } from "./transaction.ts";
 /** Handlers by the service name in requests. */
 export type Handlers = Readonly<Record<string, Handler>>;
 
-const own: Handlers = {
+const builtInHandlers: Handlers = {
   counter: increment,
   "cluster-version": raiseVersion,
   ...storeHandlers,
@@ -25,7 +25,7 @@ export function handle(
     isRepeated = false,
   }: { readonly added?: Handlers | undefined; readonly isRepeated?: boolean },
 ): Outcome | Steps<Outcome> {
-  const candidates = Object.hasOwn(own, service) ? own : added;
+  const candidates = Object.hasOwn(builtInHandlers, service) ? builtInHandlers : added;
   const handler = Object.hasOwn(candidates, service) ? candidates[service] : undefined;
   if (handler === undefined) {
     const reason = `no service is named "${service}" at the leader: expected the same services at all members`;
@@ -36,5 +36,5 @@ export function handle(
 
 /** Whether the command belongs to an added service and not to the node itself. */
 export function isService({ service }: { readonly service: string }): boolean {
-  return !Object.hasOwn(own, service);
+  return !Object.hasOwn(builtInHandlers, service);
 }

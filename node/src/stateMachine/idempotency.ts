@@ -1,13 +1,12 @@
 /**
- * The outcomes of commands with an idempotency key. A repeated command changes nothing and gets its first
- * answer again, refusals included.
+ * The outcomes of commands with an idempotency key. A repeated command changes nothing and gets its first response again, refusals included.
  *
  * They are stored next to the clients' keys: a record under each idempotency key, and one under its
  * entry's index, to find the oldest.
  */
-import { type Bytes, bytesOf, only, startingWith } from "../store/bytes.ts";
+import { type Bytes, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { toUtf8 } from "../store/utf8.ts";
-import { clusterVersionIn, withOwnKeys } from "./clusterVersion.ts";
+import { perCallerKeysVersion, readClusterVersion } from "./clusterVersion.ts";
 import type { Outcome } from "./outcome.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -25,74 +24,74 @@ export type KeyRecord = {
   readonly outcome: Outcome;
 };
 
-const orderPrefix = bytesOf("idempotency/order/");
-const inOrder = startingWith(orderPrefix);
+const orderPrefix = toBytes("idempotency/order/");
+const inOrder = prefixInterval(orderPrefix);
 /** More than are added each time, so that a table that is too long shrinks. */
 const forgottenAtOnce = 4;
 
-export function recordKeyOf(name: string): Bytes {
-  return bytesOf(`idempotency/key/${name}`);
+export function idempotencyRecordKey(name: string): Bytes {
+  return toBytes(`idempotency/key/${name}`);
 }
 
 /**
  * The name under which a key is stored. Two callers may choose the same key, so each has its own, separated by a
  * zero byte, which no key contains.
  *
- * Members that do not know this yet would execute again the commands under such a name.
+ * Members with an older release would not find such a name, and would execute the command again.
  */
-function nameOf({ caller, store }: Transaction, idempotencyKey: string): string {
-  const isOwn = caller !== null && clusterVersionIn(store) >= withOwnKeys;
+function storedName({ caller, store }: Transaction, idempotencyKey: string): string {
+  const isOwn = caller !== null && readClusterVersion(store) >= perCallerKeysVersion;
   return isOwn ? `${idempotencyKey}\0${toUtf8(caller)}` : idempotencyKey;
 }
 
 /** The record of a key; null when it is new or forgotten. */
-export function recall(transaction: Transaction, idempotencyKey: string): KeyRecord | null {
-  // For records written without a caller, nobody knows any more whose they are. They count for everybody.
-  for (const name of [nameOf(transaction, idempotencyKey), idempotencyKey]) {
-    const held = transaction.get("system", recordKeyOf(name))?.value ?? null;
-    if (held !== null) return readRecord(held);
+export function findOutcome(transaction: Transaction, idempotencyKey: string): KeyRecord | null {
+  // For records written without a caller, the owner is unknown, so they apply to every caller.
+  for (const name of [storedName(transaction, idempotencyKey), idempotencyKey]) {
+    const stored = transaction.get("system", idempotencyRecordKey(name))?.value ?? null;
+    if (stored !== null) return readRecord(stored);
   }
   return null;
 }
 
-export function remember(
+export function rememberOutcome(
   transaction: Transaction,
   idempotencyKey: string,
   record: KeyRecord,
-  most = keysMax,
+  countMax = keysMax,
 ): void {
-  const surplus = transaction.count("system", inOrder) + 1 - most;
-  if (surplus > 0) forget(transaction, Math.min(surplus, forgottenAtOnce));
-  const name = nameOf(transaction, idempotencyKey);
-  transaction.put("system", recordKeyOf(name), writeRecord(record));
-  transaction.put("system", orderKeyOf(record.index), bytesOf(name));
+  const surplus = transaction.count("system", inOrder) + 1 - countMax;
+  if (surplus > 0) forgetOutcomes(transaction, Math.min(surplus, forgottenAtOnce));
+  const name = storedName(transaction, idempotencyKey);
+  transaction.put("system", idempotencyRecordKey(name), writeRecord(record));
+  transaction.put("system", orderKey(record.index), toBytes(name));
 }
 
-/** Forgets the `most` oldest keys among those whose entries come before `index`. */
-export function forget(
+/** Forgets the `countMax` oldest keys among those whose entries come before `index`. */
+export function forgetOutcomes(
   transaction: Transaction,
-  most: number,
+  countMax: number,
   index = Number.MAX_SAFE_INTEGER,
 ): void {
-  const end = orderKeyOf(index);
+  const end = orderKey(index);
   const old: Bytes[] = [];
   const keys: Bytes[] = [];
   transaction.visit("system", inOrder, ({ key: order, value }) => {
-    if (order >= end || old.length >= most) return false;
+    if (order >= end || old.length >= countMax) return false;
     old.push(order);
-    keys.push(recordKeyOf(value ?? ""));
+    keys.push(idempotencyRecordKey(value ?? ""));
     return true;
   });
-  for (const key of [...old, ...keys]) transaction.delete("system", only(key));
+  for (const key of [...old, ...keys]) transaction.delete("system", singleKey(key));
 }
 
 /** The index has a fixed number of digits, so that the keys are in the order of the log. */
-function orderKeyOf(index: number): Bytes {
-  return bytesOf(orderPrefix + Math.max(0, index).toString(16).padStart(14, "0"));
+function orderKey(index: number): Bytes {
+  return toBytes(orderPrefix + Math.max(0, index).toString(16).padStart(14, "0"));
 }
 
 function writeRecord({ index, fingerprint, outcome }: KeyRecord): Bytes {
-  return bytesOf(JSON.stringify([index, fingerprint, outcome]));
+  return toBytes(JSON.stringify([index, fingerprint, outcome]));
 }
 
 function readRecord(value: Bytes): KeyRecord {

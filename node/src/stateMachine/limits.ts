@@ -5,23 +5,23 @@ const mebibyte = 1_024 * 1_024;
 /** Maximum size of a client's command, as in etcd. */
 export const commandBytesMax = 1.5 * mebibyte;
 /**
- * Maximum size of a command's writes, and of its answer. A large key may appear up to four times in the entry that
+ * Maximum size of a command's writes, and of its response. A large key may appear up to four times in the entry that
  * deletes it. An entry that fits into no frame would reach no follower, and the cluster would stop.
  */
 export const entryBytesMax = 7 * mebibyte;
 /** Maximum size of the keys and values that a service's query reads, and of a page of the log. */
 export const rangeBytesMax = 20 * mebibyte;
-/** Maximum size of the answer to a range request. gRPC's clients take no message of 2 GiB or more. */
-export const answerBytesMax = 2_000 * mebibyte;
-/** The most bytes that the numbers of one key take in an answer, with their tags and lengths. */
+/** Maximum size of the response to a range request. gRPC's clients take no message of 2 GiB or more. */
+export const responseBytesMax = 2_000 * mebibyte;
+/** The most bytes that the numbers of one key take in a response, with their tags and lengths. */
 export const numbersBytes = 56;
 /**
  * Maximum number of keys that a transaction with writes may read, as all other writes wait meanwhile. A transaction
  * that only reads has no such limit.
  */
-export const lookedAtMax = 1_000_000;
+export const scannedKeysMax = 1_000_000;
 /** Sorting compares each key about this often or more, so a sorted key counts this many times. */
-export const lookedAtPerSorted = 20;
+export const sortedKeyWeight = 20;
 /**
  * Maximum part of JavaScript's heap for the store. A snapshot from another member is read while
  * the old state is still in memory.

@@ -7,7 +7,7 @@ export type Outcome =
       /** Where the command took effect. For a repeated one, the first time. */
       readonly index: number;
       readonly term: Term;
-      /** The service's answer, with one character per byte. */
+      /** The service's response, with one character per byte. */
       readonly result: string;
     }
   | { readonly kind: "refused"; readonly fault: CommandFault };

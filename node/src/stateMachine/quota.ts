@@ -3,8 +3,8 @@
  * that exist count. History may take more, and is compacted when room is short.
  */
 import { firstRevision } from "../store/keyspace.ts";
-import { bytesOf, isTidy, type Store } from "../store/store.ts";
-import { clusterVersionIn, withManifests } from "./clusterVersion.ts";
+import { isCompactionDone, memoryUsage, type Store } from "../store/store.ts";
+import { manifestsVersion, readClusterVersion } from "./clusterVersion.ts";
 import { entryBytesMax } from "./limits.ts";
 
 export type Quota = {
@@ -29,9 +29,10 @@ const unlimited = Number.POSITIVE_INFINITY;
 
 /** Until snapshots are manifests, each has all values, and so they count as memory. */
 export function measureMemory(store: Store, { quotaBytes = unlimited }: Quota): Usage {
-  const { all, held } = bytesOf(store);
+  const { all, held } = memoryUsage(store);
   const { fileBytes, historyFileBytes } = store.data;
-  if (fileBytes === 0 || clusterVersionIn(store) >= withManifests) return { all, held, quotaBytes };
+  if (fileBytes === 0 || readClusterVersion(store) >= manifestsVersion)
+    return { all, held, quotaBytes };
   return { all: all + fileBytes, held: held + fileBytes - historyFileBytes, quotaBytes };
 }
 
@@ -56,7 +57,9 @@ function isExceeded({ held, quotaBytes }: Usage): boolean {
  */
 function needsNextRevision(store: Store): boolean {
   const { historyFileBytes, revision } = store.data;
-  return historyFileBytes > reclaimedBytesMin && store.compacted === revision && isTidy(store);
+  return (
+    historyFileBytes > reclaimedBytesMin && store.compacted === revision && isCompactionDone(store)
+  );
 }
 
 /**
@@ -65,15 +68,15 @@ function needsNextRevision(store: Store): boolean {
  */
 export function findCompaction(store: Store, quota: Quota, compacted: number): number {
   const { revision, historyFileBytes } = store.data;
-  const kept = revision - Math.max(compacted, firstRevision);
-  if (kept > historyRevisions + compactEvery) return revision - historyRevisions;
-  const isWorthIt =
-    isCrowded(measureMemory(store, quota)) ||
-    isCrowded(measureDisk(store, quota)) ||
+  const retained = revision - Math.max(compacted, firstRevision);
+  if (retained > historyRevisions + compactEvery) return revision - historyRevisions;
+  const shouldCompact =
+    isNearlyFull(measureMemory(store, quota)) ||
+    isNearlyFull(measureDisk(store, quota)) ||
     (historyFileBytes > reclaimedBytesMin && quota.areDisksFull?.() === true);
-  return isWorthIt && isTidy(store) ? revision - Math.floor(kept / 2) : compacted;
+  return shouldCompact && isCompactionDone(store) ? revision - Math.floor(retained / 2) : compacted;
 }
 
-function isCrowded({ all, held, quotaBytes }: Usage): boolean {
+function isNearlyFull({ all, held, quotaBytes }: Usage): boolean {
   return quotaBytes - all < quotaBytes / 4 && all - held > quotaBytes / 8;
 }

@@ -1,12 +1,12 @@
 /** The command that raises the cluster version. */
-import { bytesOf } from "../store/bytes.ts";
-import { clusterVersionIn, versionKey } from "./clusterVersion.ts";
+import { toBytes } from "../store/bytes.ts";
+import { readClusterVersion, versionKey } from "./clusterVersion.ts";
 import type { Outcome } from "./handlerTypes.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** @param command the version to raise it to, in digits */
 export function raiseVersion(transaction: Transaction, command: string): Outcome {
-  const version = clusterVersionIn(transaction.store);
-  if (Number(command) > version) transaction.put("system", versionKey, bytesOf(command));
+  const version = readClusterVersion(transaction.store);
+  if (Number(command) > version) transaction.put("system", versionKey, toBytes(command));
   return { kind: "applied", result: "" };
 }

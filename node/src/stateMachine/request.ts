@@ -6,10 +6,10 @@
  * 0.1, has no caller, and its lengths have one byte.
  */
 import {
+  decodeLatin1,
   reader,
   readNumber,
   scratchWriter,
-  textOf,
   writeCharacters,
   writeNumber,
   written,
@@ -26,10 +26,10 @@ export type Request = {
 };
 
 /** Requests from other members are encoded. Those of the leader's own clients need not be. */
-export type GivenRequest = Uint8Array | Request;
+export type RequestOrBytes = Uint8Array | Request;
 
 /** Approximate size in memory. */
-export function sizeOf(request: GivenRequest): number {
+export function requestSize(request: RequestOrBytes): number {
   return request instanceof Uint8Array ? request.length : request.command.length;
 }
 
@@ -61,21 +61,21 @@ export function decodeRequest(bytes: Uint8Array): Request | null {
   const from = reader(bytes);
   const version = readNumber(from, 1);
   if (version !== layoutVersion && version !== 1) return null;
-  const isFormer = version === 1;
-  const caller = isFormer ? "" : fromUtf8(readShort(2));
-  const [service, key] = [readShort(isFormer ? 1 : 2), readShort(isFormer ? 1 : 2)];
+  const isLegacy = version === 1;
+  const caller = isLegacy ? "" : fromUtf8(readShort(2));
+  const [service, key] = [readShort(isLegacy ? 1 : 2), readShort(isLegacy ? 1 : 2)];
   if (from.failed || caller === null || !isPrintable(service) || !isPrintable(key)) return null;
   return {
     caller: caller === "" ? null : caller,
     service,
     idempotencyKey: key === "" ? null : key,
-    command: textOf(bytes, from.at, bytes.length),
+    command: decodeLatin1(bytes, from.at, bytes.length),
   };
 
   function readShort(lengthBytes: number): string {
     const end = readNumber(from, lengthBytes) + from.at;
     if (end > bytes.length) from.failed = true;
-    const text = textOf(bytes, from.at, Math.min(end, bytes.length));
+    const text = decodeLatin1(bytes, from.at, Math.min(end, bytes.length));
     from.at = end;
     return text;
   }

@@ -6,47 +6,52 @@
  * read: `committed()` is the state that the cluster has agreed on.
  */
 import type { Term } from "../consensus/state/ids.ts";
-import { bytesOf as asBytes, type Bytes, type Interval } from "../store/bytes.ts";
+import { toBytes as asBytes, type Bytes, type Interval } from "../store/bytes.ts";
 import { changesAfter, firstRevision, versionAt } from "../store/keyspace.ts";
 import { decodeStore, encodeStore, type Listing, listStore } from "../store/snapshot.ts";
-import { createStateHasher, hasherOf, type Proven, type StateHasher } from "../store/stateHash.ts";
+import {
+  createHasherForStore,
+  createStateHasher,
+  type Proven,
+  type StateHasher,
+} from "../store/stateHash.ts";
 import { finish, type Steps } from "../store/steps.ts";
 import {
   applyWrites,
+  collectCompacted,
+  currentMoment,
   emptyStore,
   historyBegin,
   type Moment,
-  momentOf,
-  returnTo,
+  rollBackTo,
   type Store,
-  tidy,
 } from "../store/store.ts";
 import type { ValueWriter } from "../store/storedValues.ts";
 import { toUtf8 } from "../store/utf8.ts";
 import { decodeWrites, encodeWrites, isWriteSet, type Write } from "../store/writes.ts";
-import { type CarryOutOptions, carryOut } from "./carryOut.ts";
+import { type ExecuteOptions, executeRequest } from "./carryOut.ts";
 import {
-  clusterVersionIn,
-  requireKnown,
+  authorsVersion,
+  readClusterVersion,
+  requireSupportedVersion,
+  stateHashVersion,
   versionKey,
-  withAuthors,
-  withStateHash,
 } from "./clusterVersion.ts";
-import type { Outside } from "./etcd/rights.ts";
-import { applyFormer, decodeFormer } from "./former.ts";
+import type { ExternalAuth } from "./etcd/rights.ts";
+import { applyLegacyEntry, decodeLegacySnapshot } from "./former.ts";
 import { isService } from "./handlers.ts";
 import type { CommandFault, Outcome } from "./outcome.ts";
 import { findCompaction, type Quota } from "./quota.ts";
-import { decodeRequest, type GivenRequest } from "./request.ts";
+import { decodeRequest, type RequestOrBytes } from "./request.ts";
 import {
   beginTransaction,
+  type EntryPosition,
   type LeaseTimes,
   type MakeSalt,
-  type Place,
   timeless,
 } from "./transaction.ts";
 
-export type CommandEntry = Place & { readonly payload: Uint8Array };
+export type CommandEntry = EntryPosition & { readonly payload: Uint8Array };
 
 export type Proposed =
   | { readonly payload: Uint8Array }
@@ -63,12 +68,12 @@ export type StateMachine = {
    * @param place where the entry will be in the log: higher with each call of one term
    * @returns the entry's payload
    */
-  propose(request: GivenRequest, place: Place): Proposed;
+  propose(request: RequestOrBytes, place: EntryPosition): Proposed;
   /**
    * The same in steps. Between two steps the caller may move `place` within its term, apply entries of that term, and
    * read. It may also drop the steps: the next request or another leader's entry undoes what they wrote.
    */
-  proposeInSteps(request: GivenRequest, place: Place): Steps<Proposed>;
+  proposeInSteps(request: RequestOrBytes, place: EntryPosition): Steps<Proposed>;
   /** @returns the outcome of a committed command; null except on the leader that executed it */
   apply(entry: CommandEntry): Outcome | null;
   /** The same in steps. Until they are finished, the state can only be read, captured or replaced. */
@@ -77,20 +82,23 @@ export type StateMachine = {
   store(): Store;
   committed(): Moment;
   /** Reads the store with these entries applied, although they may never be committed. */
-  foresee<Value>(ahead: readonly CommandEntry[], read: (store: Store, at: Moment) => Value): Value;
+  readWithEntries<Value>(
+    ahead: readonly CommandEntry[],
+    read: (store: Store, at: Moment) => Value,
+  ): Value;
   /**
    * SHA-256 of the current committed state, with one character per byte. Finish the steps of the previous hash first.
    */
   hash(): Steps<string>;
   /** Gives up the oldest hash whose steps have not begun. */
   skipHash(): void;
-  /** Builds the Merkle tree of a restored state, while the machine goes on. Finish this before a hash begins. */
+  /** Builds the Merkle tree of a restored state, while the machine keeps running. Finish this before a hash begins. */
   buildTree(): Steps<void>;
   /** Proves what a client's key held at the last hash; null if that is forgotten, or the next hash has begun. */
   prove(key: Bytes): Proven | null;
-  /** Whether a hash in the log can be compared with this one. False for hashes that earlier releases made otherwise. */
+  /** Whether a hash in the log can be compared with this one. False for hashes that earlier releases computed differently. */
   isComparable(): boolean;
-  /** The current committed state, while the machine goes on. The caller must take all steps. */
+  /** The current committed state, while the machine keeps running. The caller must take all steps. */
   capture(): Steps<Uint8Array>;
   /** The same in another form. */
   captureWith<Result>(read: (store: Store, at: Moment) => Steps<Result>): Steps<Result>;
@@ -100,7 +108,7 @@ export type StateMachine = {
   tidy(): boolean;
   /**
    * Replaces the state. Nothing may be applied or executed meanwhile. Until it is
-   * finished, the former state can be read.
+   * finished, the previous state can be read.
    *
    * @param term the term of the entry at `index`; needed only by a machine that may execute requests afterwards
    * @returns whether the bytes are a state; if not, nothing has changed
@@ -113,8 +121,8 @@ export type StateMachine = {
   ): Steps<boolean>;
 };
 
-export type StateMachineOptions = CarryOutOptions &
-  Outside &
+export type StateMachineOptions = ExecuteOptions &
+  ExternalAuth &
   Quota & {
     readonly makeSalt: MakeSalt;
     readonly leaseTimes?: LeaseTimes;
@@ -126,25 +134,25 @@ export type StateMachineOptions = CarryOutOptions &
     readonly clusterVersionMax?: number;
   };
 
-const isWithoutEntry: ReadonlySet<CommandFault["code"]> = new Set([
+const unloggedFaults: ReadonlySet<CommandFault["code"]> = new Set([
   "command.denied",
   "command.failed",
 ]);
 
 /** The outcome of a request that was executed here, until its entry is committed. */
-type Made = {
+type PendingOutcome = {
   readonly term: Term;
   readonly outcome: Outcome;
   readonly moment: Moment;
 };
 
 /** The machine's mutable state. */
-type Running = StateMachineOptions & {
+type MachineState = StateMachineOptions & {
   store: Store;
   hasher: StateHasher;
   committed: Moment;
   /** Outcomes by log index. */
-  readonly made: Map<number, Made>;
+  readonly made: Map<number, PendingOutcome>;
   /** The term in which uncommitted requests were executed; null if there are none. */
   aheadIn: Term | null;
   /** While a request or an entry is half written or half undone: the newest moment that is whole. */
@@ -157,11 +165,11 @@ type Running = StateMachineOptions & {
 
 export function createStateMachine(options: StateMachineOptions): StateMachine {
   const store = emptyStore(options.values);
-  const running: Running = {
+  const running: MachineState = {
     ...options,
     store,
     hasher: createStateHasher(options.sha256),
-    committed: momentOf(store),
+    committed: currentMoment(store),
     made: new Map(),
     aheadIn: null,
     wholeAt: null,
@@ -175,31 +183,35 @@ export function createStateMachine(options: StateMachineOptions): StateMachine {
     applyInSteps: (entry) => apply(running, entry),
     store: () => running.store,
     committed: () => running.committed,
-    foresee: (ahead, read) => foresee(running, ahead, read),
+    readWithEntries: (ahead, read) => readWithEntries(running, ahead, read),
     hash: () => running.hasher.hash(running.committed),
     skipHash: () => running.hasher.skip(),
     buildTree: () => running.hasher.build(),
     prove: (key) => prove(running, key),
     isComparable: () => {
-      return clusterVersionIn(running.store, running.committed) >= withStateHash;
+      return readClusterVersion(running.store, running.committed) >= stateHashVersion;
     },
     capture: () => capture(running, encodeStore),
     captureWith: (read) => capture(running, read),
     listCopy: () =>
       capture(running, (whole, at) => listStore({ ...whole, system: emptyStore().system }, at)),
-    tidy: () => running.capturing.size > 0 || tidy(running.store, running.committed),
+    tidy: () => running.capturing.size > 0 || collectCompacted(running.store, running.committed),
     restore: (state, index, term) =>
       restore(running, { state, index, term: term ?? null }, (decode) => decode),
     restoreWith: (snapshot, read) => restore(running, snapshot, read),
   };
 }
 
-function* propose(running: Running, request: GivenRequest, place: Place): Steps<Proposed> {
+function* propose(
+  running: MachineState,
+  request: RequestOrBytes,
+  place: EntryPosition,
+): Steps<Proposed> {
   const { store, made, sha256, makeSalt, leaseTimes = timeless } = running;
-  if (running.aheadIn !== place.term) takeBack(running);
-  if (running.wholeAt !== null) yield* returnTo(store, running.wholeAt);
+  if (running.aheadIn !== place.term) discardUncommitted(running);
+  if (running.wholeAt !== null) yield* rollBackTo(store, running.wholeAt);
   running.aheadIn = place.term;
-  running.wholeAt = momentOf(store);
+  running.wholeAt = currentMoment(store);
   leaseTimes.enterTerm(place.term);
   const { last, before } = running.terms;
   const writes: Write[] = [];
@@ -219,22 +231,22 @@ function* propose(running: Running, request: GivenRequest, place: Place): Steps<
   const outcome: Outcome =
     decoded === null
       ? { kind: "refused", fault: { code: "command.refused", reason: "not a request" } }
-      : yield* carryOut(transaction, decoded, running);
+      : yield* executeRequest(transaction, decoded, running);
   running.wholeAt = null;
-  if (outcome.kind === "refused" && isWithoutEntry.has(outcome.fault.code)) {
+  if (outcome.kind === "refused" && unloggedFaults.has(outcome.fault.code)) {
     return { payload: null, fault: outcome.fault };
   }
   const { compacted } = transaction;
   const begin = findCompaction(store, running, compacted);
   if (begin > compacted) transaction.compact(begin);
-  if (caller !== null && writes.length > 0 && clusterVersionIn(store) >= withAuthors) {
+  if (caller !== null && writes.length > 0 && readClusterVersion(store) >= authorsVersion) {
     writes.push({ kind: "author", value: asBytes(toUtf8(caller)), salt: makeSalt() });
   }
-  made.set(place.index, { term: place.term, outcome, moment: momentOf(store) });
+  made.set(place.index, { term: place.term, outcome, moment: currentMoment(store) });
   return { payload: encodeWrites(writes, sha256) };
 }
 
-function* apply(running: Running, place: CommandEntry): Steps<Outcome | null> {
+function* apply(running: MachineState, place: CommandEntry): Steps<Outcome | null> {
   const { payload } = place;
   const { made, store, hasher, sha256 } = running;
   const { last } = running.terms;
@@ -246,21 +258,21 @@ function* apply(running: Running, place: CommandEntry): Steps<Outcome | null> {
     yield* commit(running, own.moment);
     return own.outcome;
   }
-  takeBack(running);
-  if (running.wholeAt !== null) yield* returnTo(store, running.wholeAt);
+  discardUncommitted(running);
+  if (running.wholeAt !== null) yield* rollBackTo(store, running.wholeAt);
   running.wholeAt = null;
   if (isWriteSet(payload)) {
     running.wholeAt = running.committed;
     yield* applyWrites(store, decodeWrites(payload, sha256));
-    yield* commit(running, momentOf(store));
+    yield* commit(running, currentMoment(store));
     running.wholeAt = null;
     return isOwn ? own.outcome : null;
   }
-  if (isBegun(store)) return null;
-  return applyFormer(store, payload, { place, note: hasher.note, sha256 });
+  if (hasRevisions(store)) return null;
+  return applyLegacyEntry(store, payload, { place, note: hasher.note, sha256 });
 }
 
-function prove({ store, hasher, committed }: Running, key: Bytes): Proven | null {
+function prove({ store, hasher, committed }: MachineState, key: Bytes): Proven | null {
   const moment = hasher.hashedAt();
   if (moment === null || moment.data < historyBegin(committed)) return null;
   return hasher.prove(key, versionAt(store.data, key, moment.data));
@@ -269,25 +281,25 @@ function prove({ store, hasher, committed }: Running, key: Bytes): Proven | null
 /** Takes about 0.1 ms. */
 const notedAtOnce = 1_000;
 
-function* commit(running: Running, moment: Moment): Steps<void> {
+function* commit(running: MachineState, moment: Moment): Steps<void> {
   const { store, hasher, committed, clusterVersionMax } = running;
-  let noted = 0;
+  let count = 0;
   for (const space of ["data", "system"] as const) {
     for (const version of changesAfter(store[space], committed[space])) {
       if (version.modRevision > moment[space]) break;
-      if (version.key === versionKey) requireKnown(store, clusterVersionMax);
+      if (version.key === versionKey) requireSupportedVersion(store, clusterVersionMax);
       hasher.note(space, version);
-      noted += 1;
-      if (noted % notedAtOnce === 0) yield;
+      count += 1;
+      if (count % notedAtOnce === 0) yield;
     }
   }
   running.committed = moment;
-  if (running.capturing.size === 0) tidy(store, moment);
+  if (running.capturing.size === 0) collectCompacted(store, moment);
 }
 
 /** The moment is taken now, and its history is kept until the steps end. */
 function capture<Result>(
-  { store, committed, capturing }: Running,
+  { store, committed, capturing }: MachineState,
   read: (store: Store, at: Moment) => Steps<Result>,
 ): Steps<Result> {
   const steps = read(store, committed);
@@ -305,50 +317,50 @@ function capture<Result>(
  * Gives up the requests executed here, because other entries take their place in the log. The caller undoes their
  * writes, by returning to `wholeAt`.
  */
-function takeBack(running: Running): void {
+function discardUncommitted(running: MachineState): void {
   if (running.aheadIn !== null) running.wholeAt = running.committed;
   running.aheadIn = null;
 }
 
-function foresee<Value>(
-  { store, committed, aheadIn, wholeAt, sha256 }: Running,
+function readWithEntries<Value>(
+  { store, committed, aheadIn, wholeAt, sha256 }: MachineState,
   ahead: readonly CommandEntry[],
   read: (store: Store, at: Moment) => Value,
 ): Value {
-  if (aheadIn !== null || wholeAt !== null) return read(store, wholeAt ?? momentOf(store));
+  if (aheadIn !== null || wholeAt !== null) return read(store, wholeAt ?? currentMoment(store));
   // The writes of version 0.1 cannot be undone, so use a copy.
-  const seen = isBegun(store) ? store : copyOf(store);
+  const seen = hasRevisions(store) ? store : cloneStore(store);
   const { values } = store.data;
   // These writes are undone at once, and would only fill the files.
   store.data.values = null;
   try {
     for (const { payload, ...place } of ahead) {
       if (isWriteSet(payload)) finish(applyWrites(seen, decodeWrites(payload, sha256)));
-      else if (seen !== store) applyFormer(seen, payload, { place, note: ignore, sha256 });
+      else if (seen !== store) applyLegacyEntry(seen, payload, { place, note: ignore, sha256 });
     }
-    return read(seen, momentOf(seen));
+    return read(seen, currentMoment(seen));
   } finally {
     // Do this even if `read` throws, or these entries would be applied twice.
-    finish(returnTo(store, committed));
+    finish(rollBackTo(store, committed));
     store.data.values = values;
   }
 }
 
 function* restore(
-  running: Running,
+  running: MachineState,
   ...[{ state, index, term }, read]: Parameters<StateMachine["restoreWith"]>
 ): Steps<boolean> {
   const { made, sha256, values = null } = running;
   function* decode(): Steps<Store | null> {
-    return (yield* decodeStore(state, values)) ?? decodeFormer(state, index, sha256);
+    return (yield* decodeStore(state, values)) ?? decodeLegacySnapshot(state, index, sha256);
   }
   const store = yield* read(decode());
   if (store === null) return false;
   store.data.values = values;
-  requireKnown(store, running.clusterVersionMax);
-  running.hasher = yield* hasherOf(store, sha256);
+  requireSupportedVersion(store, running.clusterVersionMax);
+  running.hasher = yield* createHasherForStore(store, sha256);
   running.store = store;
-  running.committed = momentOf(store);
+  running.committed = currentMoment(store);
   running.aheadIn = null;
   running.wholeAt = null;
   running.terms = { last: term, before: null };
@@ -359,10 +371,10 @@ function* restore(
 
 const ignore = (): void => undefined;
 
-function isBegun({ data, system }: Store): boolean {
+function hasRevisions({ data, system }: Store): boolean {
   return Math.max(data.revision, system.revision) > firstRevision;
 }
 
-function copyOf(store: Store): Store {
-  return finish(decodeStore(finish(encodeStore(store, momentOf(store))))) ?? emptyStore();
+function cloneStore(store: Store): Store {
+  return finish(decodeStore(finish(encodeStore(store, currentMoment(store))))) ?? emptyStore();
 }

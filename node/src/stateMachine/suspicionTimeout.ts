@@ -1,5 +1,5 @@
 /** How long members tolerate a leader's silence, if the cluster has set this for all of them. */
-import { bytesOf } from "../store/bytes.ts";
+import { toBytes } from "../store/bytes.ts";
 import { versionAt } from "../store/keyspace.ts";
 import type { Moment, Store } from "../store/store.ts";
 
@@ -7,7 +7,7 @@ import type { Moment, Store } from "../store/store.ts";
 export const suspectAfterKey = "dstack-cluster/governance/suspectAfterMs";
 
 /** @returns milliseconds; null if each member uses its own setting */
-export function suspectAfterIn({ data }: Store, at: Moment): number | null {
-  const held = versionAt(data, bytesOf(suspectAfterKey), at.data)?.value ?? null;
-  return held === null ? null : Number(held);
+export function readSuspectAfterMs({ data }: Store, at: Moment): number | null {
+  const stored = versionAt(data, toBytes(suspectAfterKey), at.data)?.value ?? null;
+  return stored === null ? null : Number(stored);
 }

@@ -3,28 +3,34 @@
  * these writes become the log entry.
  */
 import type { Term } from "../consensus/state/ids.ts";
-import { type Bytes, type Interval, intersectionOf, isWithin, noBytes } from "../store/bytes.ts";
+import { type Bytes, type Interval, intersect, isWithin, noBytes } from "../store/bytes.ts";
 import { versionAt, visitInSteps, visitKeys } from "../store/keyspace.ts";
 import { countWithin } from "../store/sortedRuns.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { Steps } from "../store/steps.ts";
-import { applyWrite, momentOf, partsOf, returnTo, type Store } from "../store/store.ts";
+import {
+  applyWrite,
+  currentMoment,
+  rollBackTo,
+  type Store,
+  splitDeletion,
+} from "../store/store.ts";
 import type { Version } from "../store/version.ts";
-import { roomOf, type SpaceName, valueHashOf, type Write } from "../store/writes.ts";
+import { estimateWriteSize, hashValue, type SpaceName, type Write } from "../store/writes.ts";
 import { EtcdError } from "./etcd/errors.ts";
 import {
+  createLookup,
+  type ExternalAuth,
   type Lookup,
-  lookupIn,
-  type Outside,
   type Rights,
   rightsOf,
-  withOutside,
+  withExternalAuth,
 } from "./etcd/rights.ts";
 import { entryBytesMax } from "./limits.ts";
 import { isFull, type Quota } from "./quota.ts";
 
-/** The command's place in the log. */
-export type Place = {
+/** The command's position in the log. */
+export type EntryPosition = {
   readonly index: number;
   readonly term: Term;
   /** Milliseconds since the Unix epoch, by the leader's clock. */
@@ -32,7 +38,7 @@ export type Place = {
 };
 
 export type Transaction = {
-  readonly place: Place;
+  readonly place: EntryPosition;
   /** The store with this command's writes. Do not write to it directly. */
   readonly store: Store;
   /** The revision that the clients' keys get if this command changes any. */
@@ -79,7 +85,7 @@ export type Transaction = {
 export type LeaseTimes = {
   /** Call this before each command. Times that were counted in earlier terms are forgotten. */
   enterTerm(term: Term): void;
-  /** Starts the lease's time again. @param ttl in seconds */
+  /** Restarts the lease's timer. @param ttl in seconds */
   renew(lease: Bytes, ttl: number): void;
   /** The lease's record was deleted. Its time is counted until that is committed. */
   noteRevoked(lease: Bytes): void;
@@ -107,7 +113,7 @@ export type TransactionOptions = {
   readonly leaseTimes: LeaseTimes;
   readonly formerTerm: Term | null;
   readonly caller: string | null;
-  readonly outside: Outside;
+  readonly outside: ExternalAuth;
   /** Beyond it no client's key can be written. */
   readonly quota: Quota;
   readonly sha256: Sha256;
@@ -117,7 +123,7 @@ export type TransactionOptions = {
 
 export function beginTransaction(
   store: Store,
-  place: Place,
+  place: EntryPosition,
   {
     writes,
     makeSalt,
@@ -130,10 +136,10 @@ export function beginTransaction(
     guarded,
   }: TransactionOptions,
 ): Transaction {
-  const before = momentOf(store);
+  const before = currentMoment(store);
   const newest = Number.POSITIVE_INFINITY;
   let bytes = 0;
-  const lookup = withOutside(lookupIn(store, newest), outside);
+  const lookup = withExternalAuth(createLookup(store, newest), outside);
 
   function write(written: Write): void {
     requireAllowed(written);
@@ -149,7 +155,7 @@ export function beginTransaction(
     const whole: Write = { kind: "delete", space, ...interval };
     requireAllowed(whole);
     let [parts, isRecorded] = [0, false];
-    for (const part of partsOf(store, whole)) {
+    for (const part of splitDeletion(store, whole)) {
       if (parts > 0) yield;
       parts += 1;
       const deletions = applyWrite(store, part, before);
@@ -166,23 +172,23 @@ export function beginTransaction(
 
   function record(written: Write): void {
     writes.push(written);
-    bytes += roomOf(written);
+    bytes += estimateWriteSize(written);
     requireRoom();
   }
 
   function isGuarded(written: Write): boolean {
     if (written.kind === "put") return guarded.some((each) => isWithin(written.key, each));
     if (written.kind !== "delete") return false;
-    let isThere = false;
+    let hasGuardedKey = false;
     for (const each of guarded) {
-      const common = intersectionOf(each, written);
-      if (common === null || isThere) continue;
+      const common = intersect(each, written);
+      if (common === null || hasGuardedKey) continue;
       visitKeys(store[written.space], common, newest, () => {
-        isThere = true;
+        hasGuardedKey = true;
         return false;
       });
     }
-    return isThere;
+    return hasGuardedKey;
   }
 
   function requireRoom(): void {
@@ -201,7 +207,7 @@ export function beginTransaction(
     put(space, key, value, lease = noBytes) {
       if (space === "data" && isFull(store, quota)) throw new EtcdError("noSpace");
       const salt = makeSalt();
-      const valueHash = valueHashOf({ salt, value }, sha256);
+      const valueHash = hashValue({ salt, value }, sha256);
       write({ kind: "put", space, key, value, lease, salt, valueHash });
     },
     delete: (space, interval) => write({ kind: "delete", space, ...interval }),
@@ -214,7 +220,7 @@ export function beginTransaction(
     rights: rightsOf(lookup, caller),
     requireRoom,
     *undo() {
-      yield* returnTo(store, before);
+      yield* rollBackTo(store, before);
       writes.length = 0;
       bytes = 0;
     },

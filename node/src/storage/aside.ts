@@ -4,12 +4,12 @@ import type { Log } from "../runtime/ports.ts";
 import { isSystemError } from "./faults.ts";
 
 export function moveAside(path: string): void {
-  renameSync(path, freeNameFor(path));
+  renameSync(path, findFreeName(path));
 }
 
 /** @returns false when the system refuses, usually because the disk is full */
 export function copyAside(path: string, log: Log): boolean {
-  const copy = freeNameFor(path);
+  const copy = findFreeName(path);
   try {
     copyFileSync(path, copy, constants.COPYFILE_FICLONE);
     return true;
@@ -21,7 +21,7 @@ export function copyAside(path: string, log: Log): boolean {
   }
 }
 
-function freeNameFor(path: string): string {
+function findFreeName(path: string): string {
   let name = `${path}.damaged`;
   for (let copies = 2; existsSync(name); copies += 1) name = `${path}.damaged.${copies}`;
   return name;

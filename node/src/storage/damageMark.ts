@@ -9,7 +9,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Disk } from "./disk.ts";
-import { orUnusable, unusable } from "./faults.ts";
+import { toStorageError, withStorageErrors } from "./faults.ts";
 
 const markName = /^lost-data\.[0-9a-f]{16}\.[0-9a-f]{16}$/;
 
@@ -21,20 +21,20 @@ const markName = /^lost-data\.[0-9a-f]{16}\.[0-9a-f]{16}$/;
  */
 export async function markDamage(disk: Disk, directory: string, finding: string): Promise<void> {
   const prefix = `lost-data.${shortHash(finding)}.`;
-  const known = marksIn(directory).find((name) => name.startsWith(prefix));
+  const known = listMarks(directory).find((name) => name.startsWith(prefix));
   const path = join(directory, known ?? prefix + randomBytes(8).toString("hex"));
   try {
     // A known file is opened too: the process that created it may have ended before its name was durable.
     const file = await disk.open(path, "keep");
     await file.close();
   } catch (error) {
-    throw unusable(path, error);
+    throw toStorageError(path, error);
   }
 }
 
 /** @returns 16 hex digits; null if the disk is not marked @throws StorageError storage.unusable */
 export function readDamageId(directory: string): string | null {
-  const names = marksIn(directory);
+  const names = listMarks(directory);
   return names.length === 0 ? null : shortHash(names.join());
 }
 
@@ -48,8 +48,8 @@ export async function clearDamageMark(disk: Disk, directory: string): Promise<vo
   }
 }
 
-function marksIn(directory: string): string[] {
-  const names = orUnusable(directory, () => readdirSync(directory));
+function listMarks(directory: string): string[] {
+  const names = withStorageErrors(directory, () => readdirSync(directory));
   return names.filter((name) => markName.test(name)).sort();
 }
 

@@ -6,7 +6,7 @@ import { hash as hashOf, randomFillSync } from "node:crypto";
 import type { TreeHash } from "../consensus/checkpoints/merkle.ts";
 import { type Hash, hash } from "../consensus/state/ids.ts";
 import type { MakeSalt } from "../stateMachine/transaction.ts";
-import { bytesOf } from "../store/bytes.ts";
+import { toBytes } from "../store/bytes.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import { saltBytes } from "../store/writes.ts";
 
@@ -36,7 +36,7 @@ export const makeSalt: MakeSalt = () => {
     saltsUsed = 0;
   }
   saltsUsed += saltBytes;
-  return bytesOf(salts.toString("latin1", saltsUsed - saltBytes, saltsUsed));
+  return toBytes(salts.toString("latin1", saltsUsed - saltBytes, saltsUsed));
 };
 
 const leafBytes = scratch.subarray(0, 1 + hashBytes);

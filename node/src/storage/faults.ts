@@ -27,11 +27,11 @@ export function isSystemError(error: unknown): error is NodeJS.ErrnoException {
 }
 
 /** Runs `action`, and converts errors of the operating system to a fault that names the path. */
-export function orUnusable<Result>(path: string, action: () => Result): Result {
+export function withStorageErrors<Result>(path: string, action: () => Result): Result {
   try {
     return action();
   } catch (error) {
-    throw unusable(path, error);
+    throw toStorageError(path, error);
   }
 }
 
@@ -39,7 +39,7 @@ export function orUnusable<Result>(path: string, action: () => Result): Result {
  * The error to throw for one that occurred at or below `at`. Only errors of the
  * operating system are converted.
  */
-export function unusable(at: string, error: unknown): unknown {
+export function toStorageError(at: string, error: unknown): unknown {
   if (!isSystemError(error) && !isTooLarge(error)) return error;
   // A failed read does not name its file.
   const path = (isSystemError(error) ? error.path : undefined) ?? at;

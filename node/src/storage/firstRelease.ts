@@ -1,5 +1,5 @@
 /**
- * Reads the log of a data directory that commit d805584 wrote, without changing anything.
+ * Reads the log of a data directory in the oldest format (version 2, written by commit d805584), without changing anything.
  *
  * Segments and frames are as today. Entries other than commands, and the snapshot's header, have other fields: only
  * their place in the log is read.
@@ -9,20 +9,20 @@ import { crc32 } from "node:zlib";
 import { z } from "zod";
 import { type Digest, type Hash, hash } from "../consensus/state/ids.ts";
 import { origin } from "../consensus/state/log.ts";
-import { orUnusable } from "./faults.ts";
-import { firstReleaseVersion, magics, preambleBytes, readPreamble } from "./format.ts";
-import { damageOf, replayWith } from "./recovery.ts";
-import { scanSegments, sequencesIn } from "./scan.ts";
+import { withStorageErrors } from "./faults.ts";
+import { legacyFormatVersion, magics, preambleBytes, readPreamble } from "./format.ts";
+import { describeDamage, replayWith } from "./recovery.ts";
+import { listSegments, scanSegments } from "./scan.ts";
 import { snapshotPath } from "./snapshots.ts";
 
-export type FormerEntry = {
+export type LegacyEntry = {
   readonly index: number;
   readonly hash: Hash;
   readonly term: number;
-  /** null for entries that are no commands. */
+  /** null for entries that are not commands. */
   readonly payload: Uint8Array | null;
 };
-export type FormerLog = {
+export type LegacyLog = {
   /** The state as of an entry; null if the log is there from the first entry on. */
   readonly snapshot: {
     readonly index: number;
@@ -30,7 +30,7 @@ export type FormerLog = {
     readonly state: Uint8Array;
   } | null;
   /** The entries after the snapshot. */
-  readonly entries: readonly FormerEntry[];
+  readonly entries: readonly LegacyEntry[];
   readonly damage: string | null;
 };
 
@@ -47,16 +47,16 @@ const headerShape = z.object({
 });
 
 /** @throws StorageError storage.versionUnknown, storage.unusable */
-export function readFirstRelease(directory: string, digest: Digest): FormerLog {
-  return orUnusable(directory, () => {
+export function readLegacyLog(directory: string, digest: Digest): LegacyLog {
+  return withStorageErrors(directory, () => {
     const stored = readSnapshot(snapshotPath(directory));
     const { at, firstSegment } = stored?.header ?? { at: origin, firstSegment: 1 };
-    const sequences = sequencesIn(directory).filter((sequence) => sequence >= firstSegment);
-    const scan = scanSegments(directory, sequences, firstSegment, { version: firstReleaseVersion });
-    const { entries, cut } = replayWith(readFormerEntry, scan, at, digest);
+    const sequences = listSegments(directory).filter((sequence) => sequence >= firstSegment);
+    const scan = scanSegments(directory, sequences, firstSegment, { version: legacyFormatVersion });
+    const { entries, cut } = replayWith(readLegacyEntry, scan, at, digest);
     const snapshot = stored && { index: at.index, term: at.term, state: stored.state };
     const isSnapshotDamaged = stored === null && existsSync(snapshotPath(directory));
-    return { snapshot, entries, damage: damageOf(directory, isSnapshotDamaged, cut) };
+    return { snapshot, entries, damage: describeDamage(directory, isSnapshotDamaged, cut) };
   });
 }
 
@@ -65,7 +65,7 @@ function readSnapshot(path: string) {
   const bytes = readFileSync(path);
   const headerAt = preambleBytes + 4;
   const end = bytes.length - 4;
-  if (!readPreamble(bytes, magics.snapshot, path, firstReleaseVersion) || end < headerAt)
+  if (!readPreamble(bytes, magics.snapshot, path, legacyFormatVersion) || end < headerAt)
     return null;
   if (crc32(bytes.subarray(preambleBytes, end)) !== bytes.readUInt32BE(end)) return null;
   const stateAt = headerAt + bytes.readUInt32BE(preambleBytes);
@@ -76,7 +76,7 @@ function readSnapshot(path: string) {
 const commandKind = 2;
 const entryHeaderBytes = 19;
 
-function readFormerEntry(bytes: Uint8Array, previous: Hash, digest: Digest): FormerEntry | null {
+function readLegacyEntry(bytes: Uint8Array, previous: Hash, digest: Digest): LegacyEntry | null {
   if (bytes.length < entryHeaderBytes) return null;
   const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   return {

@@ -33,8 +33,8 @@ import { crc32 } from "node:zlib";
 import { StorageError } from "./faults.ts";
 
 export const formatVersion = 4;
-/** Commit d805584 wrote it. Its logs belong to another contract, so no cluster can go on with them. */
-export const firstReleaseVersion = 2;
+/** Commit d805584 wrote it. Its logs belong to another contract, so no cluster can continue with them. */
+export const legacyFormatVersion = 2;
 export const magics = { promises: "dsc-prom", snapshot: "dsc-snap", segment: "dsc-segm" } as const;
 type Magic = (typeof magics)[keyof typeof magics];
 
@@ -64,12 +64,12 @@ export function readPreamble(
   const version = source.readUInt32BE(magicBytes);
   if (version === expected) return true;
   const remedy =
-    version === firstReleaseVersion
+    version === legacyFormatVersion
       ? `start a new cluster, and run \`dstack-cluster store restore ${dirname(path)}\`, which carries the counter and its idempotency keys over`
       : "start the release that wrote it";
   throw new StorageError(
     { code: "storage.versionUnknown", path, version, versionSupported: expected },
-    `${path} has format version ${version}, and this release goes on with version ${expected} only: ${remedy}`,
+    `${path} has format version ${version}, and this release supports version ${expected} only: ${remedy}`,
   );
 }
 
@@ -112,12 +112,12 @@ export function readSegmentHeader(
 
 const segmentName = /^([0-9]{8,10})\.segment$/;
 
-export function nameOfSegment(sequence: number): string {
+export function formatSegmentName(sequence: number): string {
   return `${String(sequence).padStart(8, "0")}.segment`;
 }
 
 /** @returns null when this is not the name of a segment */
-export function sequenceOf(name: string): number | null {
+export function parseSegmentName(name: string): number | null {
   const digits = segmentName.exec(name)?.[1];
-  return digits === undefined || nameOfSegment(Number(digits)) !== name ? null : Number(digits);
+  return digits === undefined || formatSegmentName(Number(digits)) !== name ? null : Number(digits);
 }

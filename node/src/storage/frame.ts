@@ -14,7 +14,7 @@ const entryHeaderBytes = 36;
 const hashBytes = 32;
 
 /** Splits runs into groups whose frames have at most `bytesMax` bytes, or hold a single entry. */
-export function groupsWithin(
+export function splitIntoFrames(
   runs: readonly Run<Entry>[],
   bytesMax: number,
 ): (readonly Run<Entry>[])[] {
@@ -28,7 +28,7 @@ export function groupsWithin(
     for (const [at, entry] of run.entries.entries()) {
       const entryBytes = entryHeaderBytes + entry.bytes.length;
       if (sizeBytes + entryBytes > bytesMax && (at > first || group.length > 0)) {
-        group.push(partOf(run, first, at));
+        group.push(sliceRun(run, first, at));
         group = [];
         groups.push(group);
         first = at;
@@ -36,12 +36,12 @@ export function groupsWithin(
       }
       sizeBytes += entryBytes;
     }
-    group.push(partOf(run, first, run.entries.length));
+    group.push(sliceRun(run, first, run.entries.length));
   }
   return groups;
 }
 
-function partOf(run: Run<Entry>, first: number, end: number): Run<Entry> {
+function sliceRun(run: Run<Entry>, first: number, end: number): Run<Entry> {
   return { after: run.after + first, entries: run.entries.slice(first, end) };
 }
 
@@ -112,7 +112,7 @@ export function checkFrame(source: Buffer, at: number, marker: number): FrameChe
 }
 
 /** Finds the first whole frame that begins after `at`; null if there is none. */
-export function findFrameBehind(
+export function findNextFrame(
   source: Buffer,
   at: number,
   marker: number,

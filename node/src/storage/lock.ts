@@ -26,7 +26,7 @@ export function lockDirectory(directory: string): DirectoryLock {
   const holderPath = join(directory, "lock.holder");
   const database = acquire(path, directory, holderPath);
   held.add(database);
-  noteHolder(holderPath);
+  writeHolder(holderPath);
   return {
     release() {
       held.delete(database);
@@ -66,11 +66,13 @@ function acquire(path: string, directory: string, holderPath: string): DatabaseS
 function loadSqlite(): typeof import("node:sqlite") {
   const sqlite = process.getBuiltinModule("node:sqlite");
   if (sqlite !== undefined) return sqlite;
-  throw new Error(`a disk is read with Node.js 22.13 or newer; this one is ${process.version}`);
+  throw new Error(
+    `reading a data directory needs Node.js 22.13 or newer; this one is ${process.version}`,
+  );
 }
 
 /** Written for the error message of a second process. A full disk must not prevent the start. */
-function noteHolder(path: string): void {
+function writeHolder(path: string): void {
   try {
     writeFileSync(path, `process ${process.pid} on host ${hostname()}`);
   } catch {

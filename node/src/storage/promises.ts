@@ -10,7 +10,7 @@ import { bootKey, term } from "../consensus/state/ids.ts";
 import type { Count, Log } from "../runtime/ports.ts";
 import { copyAside } from "./aside.ts";
 import type { Disk, DiskFile } from "./disk.ts";
-import { orUnusable } from "./faults.ts";
+import { withStorageErrors } from "./faults.ts";
 import { magics, preambleBytes, readPreamble, writePreamble } from "./format.ts";
 import { isZeroFrom } from "./frame.ts";
 
@@ -46,10 +46,10 @@ export function openPromises(options: {
     count("journal_damaged_total");
     log.error(
       { file: path, offset },
-      "a promise is damaged: the other one counts, if there is one",
+      "a promise slot is damaged: using the other slot, if it holds a promise",
     );
   }
-  let newest = newestOf(slots);
+  let newest = findNewestSlot(slots);
   let opened: DiskFile | null = null;
 
   return {
@@ -69,14 +69,16 @@ export function openPromises(options: {
 }
 
 function readSlots(path: string): (Slot | "empty" | "damaged")[] {
-  const bytes = orUnusable(path, () => (existsSync(path) ? readFileSync(path) : Buffer.alloc(0)));
+  const bytes = withStorageErrors(path, () =>
+    existsSync(path) ? readFileSync(path) : Buffer.alloc(0),
+  );
   return slotPositions.map((position) => {
     const slot = bytes.subarray(position, position + slotBytes);
     return isZeroFrom(slot, 0) ? "empty" : (decodeSlot(slot, path) ?? "damaged");
   });
 }
 
-function newestOf(
+function findNewestSlot(
   slots: readonly (Slot | "empty" | "damaged")[],
 ): { at: number; slot: Slot } | null {
   let newest: { at: number; slot: Slot } | null = null;
@@ -93,13 +95,13 @@ function encodeSlot({ generation, promised }: Slot): Buffer {
   bytes.writeUIntBE(generation, preambleBytes, 6);
   bytes.writeUIntBE(promised.term, preambleBytes + 6, 6);
   bytes.write(promised.leaderBootKey, preambleBytes + 12, 32, "hex");
-  bytes.writeUInt32BE(crcOf(bytes), preambleBytes + bodyBytes);
+  bytes.writeUInt32BE(slotCrc(bytes), preambleBytes + bodyBytes);
   return bytes;
 }
 
 function decodeSlot(bytes: Buffer, path: string): Slot | null {
   if (!readPreamble(bytes, magics.promises, path) || bytes.length < slotBytes) return null;
-  if (bytes.readUInt32BE(preambleBytes + bodyBytes) !== crcOf(bytes)) return null;
+  if (bytes.readUInt32BE(preambleBytes + bodyBytes) !== slotCrc(bytes)) return null;
   return {
     generation: bytes.readUIntBE(preambleBytes, 6),
     promised: {
@@ -109,6 +111,6 @@ function decodeSlot(bytes: Buffer, path: string): Slot | null {
   };
 }
 
-function crcOf(slot: Buffer): number {
+function slotCrc(slot: Buffer): number {
   return crc32(slot.subarray(preambleBytes, preambleBytes + bodyBytes));
 }

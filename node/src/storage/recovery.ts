@@ -5,7 +5,7 @@
  * After the last whole frame there may be a torn one: a write that was cut short when the process
  * ended or the power failed, and that was never acknowledged. It is removed. Anything else that
  * cannot be read is damage, which is moved aside and counted, and marks the disk. Only damage to
- * entries that the snapshot has replaced is passed over.
+ * entries that the snapshot has replaced is skipped.
  */
 import { rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
@@ -17,23 +17,23 @@ import type { Count, Log } from "../runtime/ports.ts";
 import { copyAside, moveAside } from "./aside.ts";
 import { markDamage, readDamageId } from "./damageMark.ts";
 import type { Disk } from "./disk.ts";
-import { orUnusable } from "./faults.ts";
+import { withStorageErrors } from "./faults.ts";
 import { segmentHeaderBytes } from "./format.ts";
 import type { StoredEntry } from "./frame.ts";
 import type { PromiseFile } from "./promises.ts";
 import {
   type Cut,
-  type Placed,
-  pathOfSegment,
-  readHeaderOf,
+  listSegments,
+  readHeader,
   type Scan,
+  type ScannedFrame,
   scanSegments,
-  sequencesIn,
+  segmentPath,
 } from "./scan.ts";
 import { type ClosedSegment, spareName } from "./segments.ts";
 import { readSnapshot, type StoredSnapshot, snapshotPath } from "./snapshots.ts";
 import { parseManifest } from "./storeFiles/manifest.ts";
-import { isIndexWhole } from "./storeFiles/readIndex.ts";
+import { isIndexIntact } from "./storeFiles/readIndex.ts";
 
 export type RecoveredLog = {
   readonly stored: StoredSnapshot | null;
@@ -69,30 +69,30 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
       "the journal is damaged, but only in entries that are no longer needed",
     );
   }
-  const read = orUnusable(directory, () => {
-    for (const sequence of sequencesIn(directory)) readHeaderOf(directory, sequence);
+  const read = withStorageErrors(directory, () => {
+    for (const sequence of listSegments(directory)) readHeader(directory, sequence);
     return readWholeSnapshot(directory);
   });
   if (read === "damaged") {
     await markDamage(disk, directory, "snapshot");
-    orUnusable(directory, () => setSnapshotAside(options, sequencesIn(directory)));
+    withStorageErrors(directory, () => setSnapshotAside(options, listSegments(directory)));
   }
 
   const stored = read === "damaged" ? null : read;
   const firstSequence = stored?.firstSegment ?? 1;
-  const { frames, entries, cut } = orUnusable(directory, () => {
+  const { frames, entries, cut } = withStorageErrors(directory, () => {
     removeLeftovers(directory, firstSequence);
     const base = stored?.snapshot.at ?? origin;
     const covered = { index: base.index, onSkipped };
-    const scan = scanSegments(directory, sequencesIn(directory), firstSequence, { covered });
+    const scan = scanSegments(directory, listSegments(directory), firstSequence, { covered });
     return replay(scan, base, digest);
   });
   if (cut !== null && !cut.torn) {
     await markDamage(disk, directory, `segment ${cut.sequence} at ${cut.at}`);
   }
-  return orUnusable(directory, () => {
-    const isCopied = cut === null || setAside(cut, sequencesIn(directory), options);
-    return { stored, entries, ...tidy(directory, { frames, firstSequence, isCopied }) };
+  return withStorageErrors(directory, () => {
+    const isCopied = cut === null || moveDamageAside(cut, listSegments(directory), options);
+    return { stored, entries, ...trimSegments(directory, { frames, firstSequence, isCopied }) };
   });
 }
 
@@ -121,24 +121,28 @@ export async function recoverDamageMark(
  * Reads the log without changing anything. It ends where the data is damaged. A log whose last segments are missing
  * looks like a shorter one: nothing on the disk names them.
  *
- * @returns `damage` as `damageOf`, or the mark of damage that a node has already removed
+ * @returns `damage` as `describeDamage` returns it, or the mark of damage that a node has already removed
  * @throws StorageError
  */
 export function readLog(
   directory: string,
   digest: Digest,
 ): Pick<RecoveredLog, "stored" | "entries"> & { readonly damage: string | null } {
-  return orUnusable(directory, () => {
+  return withStorageErrors(directory, () => {
     const read = readWholeSnapshot(directory);
     const stored = read === "damaged" ? null : read;
     const firstSequence = stored?.firstSegment ?? 1;
-    const sequences = sequencesIn(directory).filter((sequence) => sequence >= firstSequence);
+    const sequences = listSegments(directory).filter((sequence) => sequence >= firstSequence);
     const base = stored?.snapshot.at ?? origin;
     const scan = scanSegments(directory, sequences, firstSequence, { covered: base });
     const { entries, cut } = replay(scan, base, digest);
     const isMarked = readDamageId(directory) !== null;
     const earlier = isMarked ? `${directory} has lost data, as its file lost-data.* shows` : null;
-    return { stored, entries, damage: damageOf(directory, read === "damaged", cut) ?? earlier };
+    return {
+      stored,
+      entries,
+      damage: describeDamage(directory, read === "damaged", cut) ?? earlier,
+    };
   });
 }
 
@@ -147,18 +151,18 @@ function readWholeSnapshot(directory: string): ReturnType<typeof readSnapshot> {
   const read = readSnapshot(directory);
   if (read === null || read === "damaged") return read;
   const manifest = parseManifest(read.snapshot.state);
-  return manifest === null || isIndexWhole(directory, manifest) ? read : "damaged";
+  return manifest === null || isIndexIntact(directory, manifest) ? read : "damaged";
 }
 
 /** The file and its fault, for people; null if the log is whole, or ends in a torn write. */
-export function damageOf(
+export function describeDamage(
   directory: string,
   isSnapshotDamaged: boolean,
   cut: Cut | null,
 ): string | null {
   if (isSnapshotDamaged) return `${snapshotPath(directory)} is damaged`;
   if (cut === null || cut.torn) return null;
-  const path = pathOfSegment(directory, cut.sequence);
+  const path = segmentPath(directory, cut.sequence);
   return `the log breaks off at byte ${cut.at} of ${path} (${cut.fault.reason})`;
 }
 
@@ -166,14 +170,14 @@ export function damageOf(
 function removeLeftovers(directory: string, firstSequence: number): void {
   rmSync(join(directory, spareName), { force: true });
   rmSync(`${snapshotPath(directory)}.new`, { force: true });
-  for (const sequence of sequencesIn(directory)) {
-    if (sequence < firstSequence) rmSync(pathOfSegment(directory, sequence));
+  for (const sequence of listSegments(directory)) {
+    if (sequence < firstSequence) rmSync(segmentPath(directory, sequence));
   }
 }
 
 type Item = { readonly entry: StoredEntry; readonly frame: number };
-type Placeable = Pick<Position, "index" | "hash">;
-type ReadEntry<Read extends Placeable> = (
+type Chainable = Pick<Position, "index" | "hash">;
+type ReadEntry<Read extends Chainable> = (
   bytes: Uint8Array,
   previous: Hash,
   digest: Digest,
@@ -192,16 +196,16 @@ function replay(
 }
 
 /** Like `replay`, for entries in another format. */
-export function replayWith<Read extends Placeable>(
+export function replayWith<Read extends Chainable>(
   read: ReadEntry<Read>,
   scan: Scan,
-  base: Placeable,
+  base: Chainable,
   digest: Digest,
 ): Scan & { readonly entries: readonly Read[] } {
   let { frames, cut } = scan;
   for (;;) {
-    const { items, gap } = itemsOf(frames, base.index);
-    const { entries, broken } = chain(read, items, base, digest);
+    const { items, gap } = collectItems(frames, base.index);
+    const { entries, broken } = chainEntries(read, items, base, digest);
     const bad = broken ?? gap;
     const frame = bad === null ? undefined : frames[bad.frame];
     if (bad === null || frame === undefined) return { frames, entries, cut };
@@ -211,10 +215,13 @@ export function replayWith<Read extends Placeable>(
   }
 }
 
-type Bad = { readonly frame: number; readonly reason: string };
+type BadFrame = { readonly frame: number; readonly reason: string };
 
 /** The entries after `base`. Later runs replace earlier ones. */
-function itemsOf(frames: readonly Placed[], base: number): { items: Item[]; gap: Bad | null } {
+function collectItems(
+  frames: readonly ScannedFrame[],
+  base: number,
+): { items: Item[]; gap: BadFrame | null } {
   const items: Item[] = [];
   for (const [frame, { runs }] of frames.entries()) {
     for (const { after, entries } of runs) {
@@ -229,12 +236,12 @@ function itemsOf(frames: readonly Placed[], base: number): { items: Item[]; gap:
   return { items, gap: null };
 }
 
-function chain<Read extends Placeable>(
+function chainEntries<Read extends Chainable>(
   read: ReadEntry<Read>,
   items: readonly Item[],
-  base: Placeable,
+  base: Chainable,
   digest: Digest,
-): { entries: Read[]; broken: Bad | null } {
+): { entries: Read[]; broken: BadFrame | null } {
   const entries: Read[] = [];
   let previous = base.hash;
   for (const { entry: stored, frame } of items) {
@@ -255,24 +262,27 @@ function chain<Read extends Placeable>(
 }
 
 /** @returns false when there was no space for a copy, so that the segment must stay unchanged */
-function setAside(
+function moveDamageAside(
   { sequence, at, torn, fault }: Cut,
   sequences: readonly number[],
   { directory, log, count }: RecoveryOptions,
 ): boolean {
-  const path = pathOfSegment(directory, sequence);
+  const path = segmentPath(directory, sequence);
   const where = { file: path, offset: at, ...fault };
   if (torn) {
-    log.warn(where, "the journal ends in a write that was cut short: removed, nobody relied on it");
+    log.warn(where, "the journal ends in a torn write, which was never acknowledged: removed it");
     return true;
   }
   const movedFrom = at <= segmentHeaderBytes ? sequence : sequence + 1;
   const isCopied = movedFrom === sequence || copyAside(path, log);
   for (const later of sequences) {
-    if (later >= movedFrom) moveAside(pathOfSegment(directory, later));
+    if (later >= movedFrom) moveAside(segmentPath(directory, later));
   }
   count("journal_damaged_total");
-  log.error(where, "the journal is damaged: what lies behind is lost, and kept as *.damaged");
+  log.error(
+    where,
+    "the journal is damaged: later entries are lost, and their files are kept as *.damaged",
+  );
   return isCopied;
 }
 
@@ -281,7 +291,7 @@ function setSnapshotAside(
   sequences: readonly number[],
 ): void {
   const path = snapshotPath(directory);
-  for (const sequence of sequences) moveAside(pathOfSegment(directory, sequence));
+  for (const sequence of sequences) moveAside(segmentPath(directory, sequence));
   moveAside(path);
   count("journal_damaged_total");
   log.error(
@@ -291,25 +301,25 @@ function setSnapshotAside(
 }
 
 /** Leaves only segments that hold nothing but frames. */
-function tidy(
+function trimSegments(
   directory: string,
-  kept: { frames: readonly Placed[]; firstSequence: number; isCopied: boolean },
+  valid: { frames: readonly ScannedFrame[]; firstSequence: number; isCopied: boolean },
 ): Pick<RecoveredLog, "segments" | "nextSequence" | "previousEnd"> {
   const indexMaxes = new Map<number, number>();
-  for (const { sequence, runs } of kept.frames) {
+  for (const { sequence, runs } of valid.frames) {
     const highest = runs.map(({ after, entries }) =>
       entries.length > 0 ? after + entries.length : 0,
     );
     indexMaxes.set(sequence, Math.max(indexMaxes.get(sequence) ?? 0, ...highest));
   }
-  const last = kept.frames.at(-1);
-  const lastSequence = last?.sequence ?? kept.firstSequence - 1;
+  const last = valid.frames.at(-1);
+  const lastSequence = last?.sequence ?? valid.firstSequence - 1;
   const previousEnd = last?.end ?? 0;
-  for (const sequence of sequencesIn(directory)) {
-    if (sequence > lastSequence) rmSync(pathOfSegment(directory, sequence));
+  for (const sequence of listSegments(directory)) {
+    if (sequence > lastSequence) rmSync(segmentPath(directory, sequence));
   }
-  if (last !== undefined && kept.isCopied) {
-    truncateSync(pathOfSegment(directory, lastSequence), previousEnd);
+  if (last !== undefined && valid.isCopied) {
+    truncateSync(segmentPath(directory, lastSequence), previousEnd);
   }
   const segments = [...indexMaxes].map(([sequence, indexMax]) => ({ sequence, indexMax }));
   return { segments, nextSequence: lastSequence + 1, previousEnd };

@@ -1,19 +1,19 @@
 /** Finds the frames in a directory's segments, without changing anything. */
 import { closeSync, openSync, readdirSync, readFileSync, readSync } from "node:fs";
 import { join } from "node:path";
-import { orUnusable } from "./faults.ts";
+import { withStorageErrors } from "./faults.ts";
 import {
+  formatSegmentName,
   formatVersion,
-  nameOfSegment,
+  parseSegmentName,
   readSegmentHeader,
   type SegmentHeader,
   segmentHeaderBytes,
-  sequenceOf,
 } from "./format.ts";
 import {
   checkFrame,
   type FrameFault,
-  findFrameBehind,
+  findNextFrame,
   type Run,
   readRuns,
   type StoredEntry,
@@ -21,7 +21,7 @@ import {
 import { mayBeTorn } from "./tornWrite.ts";
 
 /** A frame and its position. */
-export type Placed = {
+export type ScannedFrame = {
   readonly sequence: number;
   readonly at: number;
   readonly end: number;
@@ -37,34 +37,34 @@ export type Cut = {
   readonly fault: FrameFault;
 };
 
-export type Scan = { readonly frames: readonly Placed[]; readonly cut: Cut | null };
+export type Scan = { readonly frames: readonly ScannedFrame[]; readonly cut: Cut | null };
 
-/** Lets a scan pass over damage to entries that the snapshot has replaced. */
+/** Lets a scan skip damage to entries that the snapshot has replaced. */
 export type Covered = {
   /** The snapshot's index. */
   readonly index: number;
   readonly onSkipped?: (path: string, at: number) => void;
 };
 
-export function pathOfSegment(directory: string, sequence: number): string {
-  return join(directory, nameOfSegment(sequence));
+export function segmentPath(directory: string, sequence: number): string {
+  return join(directory, formatSegmentName(sequence));
 }
 
 /** Ascending. */
-export function sequencesIn(directory: string): number[] {
-  const found = readdirSync(directory).map(sequenceOf);
+export function listSegments(directory: string): number[] {
+  const found = readdirSync(directory).map(parseSegmentName);
   return found.filter((sequence) => sequence !== null).sort((a, b) => a - b);
 }
 
 /** @throws StorageError storage.versionUnknown, storage.unusable */
-export function readHeaderOf(
+export function readHeader(
   directory: string,
   sequence: number,
   version = formatVersion,
 ): SegmentHeader | null {
-  const path = pathOfSegment(directory, sequence);
+  const path = segmentPath(directory, sequence);
   const bytes = Buffer.alloc(segmentHeaderBytes);
-  orUnusable(path, () => {
+  withStorageErrors(path, () => {
     const descriptor = openSync(path, "r");
     try {
       readSync(descriptor, bytes);
@@ -88,23 +88,22 @@ export function scanSegments(
   firstSequence: number,
   { version = formatVersion, covered }: { readonly version?: number; readonly covered?: Covered },
 ): Scan {
-  const frames: Placed[] = [];
+  const frames: ScannedFrame[] = [];
   for (const [position, sequence] of sequences.entries()) {
     const cut = (fault: FrameFault, at = 0, torn = false): Scan => {
       return { frames, cut: { sequence, at, torn, fault } };
     };
     const expected = firstSequence + position;
     if (sequence !== expected) return cut({ reason: `segment ${expected} is missing before it` });
-    const header = readHeaderOf(directory, sequence, version);
+    const header = readHeader(directory, sequence, version);
     if (header === null) return cut({ reason: "the segment's header is damaged" });
 
     const next = sequences[position + 1];
-    const end =
-      next === undefined ? undefined : readHeaderOf(directory, next, version)?.previousEnd;
-    const path = pathOfSegment(directory, sequence);
-    const bytes = orUnusable(path, () => readFileSync(path));
+    const end = next === undefined ? undefined : readHeader(directory, next, version)?.previousEnd;
+    const path = segmentPath(directory, sequence);
+    const bytes = withStorageErrors(path, () => readFileSync(path));
     const isCovered = covered !== undefined && endsBy(frames.at(-1)?.runs, covered.index);
-    const found = framesIn(bytes.subarray(0, end), header, isCovered ? covered.index : null);
+    const found = scanFrames(bytes.subarray(0, end), header, isCovered ? covered.index : null);
     for (const at of found.skipped) covered?.onSkipped?.(path, at);
     // Push one by one: as arguments of one call, the frames of a long
     // segment would overflow the stack.
@@ -120,37 +119,37 @@ export function scanSegments(
   return { frames, cut: null };
 }
 
-function framesIn(
+function scanFrames(
   source: Buffer,
   { sequence, marker }: SegmentHeader,
   coveredIndex: number | null,
-): { frames: Placed[]; skipped: number[]; end: number; fault: FrameFault | null } {
-  const places: Span[] = [];
+): { frames: ScannedFrame[]; skipped: number[]; end: number; fault: FrameFault | null } {
+  const spans: Span[] = [];
   const skipped: number[] = [];
   let end = segmentHeaderBytes;
   let check = checkFrame(source, end, marker);
   for (;;) {
-    const place =
+    const span =
       check.kind === "frame"
         ? { at: end, end: check.end }
-        : findRestart(source, { before: places.at(-1), marker, coveredIndex });
-    if (place === null) break;
-    if (place.at !== end) skipped.push(end);
-    places.push(place);
-    end = place.end;
+        : findRestart(source, { before: spans.at(-1), marker, coveredIndex });
+    if (span === null) break;
+    if (span.at !== end) skipped.push(end);
+    spans.push(span);
+    end = span.end;
     check = checkFrame(source, end, marker);
   }
 
   // Entries are views and may live long. Views of a copy do not keep the zeros in memory.
   const used = Buffer.from(new Uint8Array(source.subarray(0, end)).buffer);
-  const frames: Placed[] = [];
-  for (const place of places) {
-    const runs = readRuns(used.subarray(place.at, place.end));
+  const frames: ScannedFrame[] = [];
+  for (const span of spans) {
+    const runs = readRuns(used.subarray(span.at, span.end));
     if (runs === null) {
       const fault = { reason: "the frame holds no runs of entries" };
-      return { frames, skipped, end: place.at, fault };
+      return { frames, skipped, end: span.at, fault };
     }
-    frames.push({ sequence, ...place, runs });
+    frames.push({ sequence, ...span, runs });
   }
   return { frames, skipped, end, fault: check.kind === "fault" ? check.fault : null };
 }
@@ -171,11 +170,11 @@ function findRestart(
     coveredIndex,
   }: { before: Span | undefined; marker: number; coveredIndex: number | null },
 ): Span | null {
-  const runsIn = (span?: Span | null) =>
+  const readSpanRuns = (span?: Span | null) =>
     (span && readRuns(source.subarray(span.at, span.end))) ?? [];
-  if (coveredIndex === null || !endsBy(runsIn(before), coveredIndex)) return null;
-  const next = findFrameBehind(source, before?.end ?? segmentHeaderBytes, marker);
-  const [first] = runsIn(next);
+  if (coveredIndex === null || !endsBy(readSpanRuns(before), coveredIndex)) return null;
+  const next = findNextFrame(source, before?.end ?? segmentHeaderBytes, marker);
+  const [first] = readSpanRuns(next);
   return first !== undefined && first.after <= coveredIndex ? next : null;
 }
 

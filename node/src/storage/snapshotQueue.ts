@@ -5,7 +5,7 @@
  * the older one. So the queue holds at most two in memory: one that is being written, and one that waits.
  */
 import type { Write } from "../consensus/effect.ts";
-import type { Persistence } from "./persistence.ts";
+import type { WriteRetrier } from "./persistence.ts";
 
 export type SnapshotWrite = Extract<Write, { kind: "snapshot" }>;
 
@@ -30,7 +30,7 @@ type Waiting = {
 
 /** @param attempt tries once to write a snapshot */
 export function createSnapshotQueue(
-  persistence: Persistence,
+  persistence: WriteRetrier,
   attempt: (write: SnapshotWrite) => Promise<void>,
 ): SnapshotQueue {
   let waiting: Waiting | null = null;

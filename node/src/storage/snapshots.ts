@@ -18,10 +18,10 @@ import {
   memberId,
   term,
 } from "../consensus/state/ids.ts";
-import { room } from "../consensus/state/room.ts";
+import { allocate } from "../consensus/state/room.ts";
 import type { Snapshot } from "../consensus/state/snapshot.ts";
 import type { Disk } from "./disk.ts";
-import { orUnusable } from "./faults.ts";
+import { withStorageErrors } from "./faults.ts";
 import { magics, preambleBytes, readPreamble, writePreamble } from "./format.ts";
 
 const pieceBytes = 1_048_576;
@@ -71,7 +71,7 @@ export async function writeSnapshot(
  */
 export function readSnapshot(directory: string): StoredSnapshot | "damaged" | null {
   const path = snapshotPath(directory);
-  return orUnusable(path, () => {
+  return withStorageErrors(path, () => {
     if (!existsSync(path)) return null;
     const descriptor = openSync(path, "r");
     try {
@@ -92,7 +92,7 @@ function decode(descriptor: number, path: string): StoredSnapshot | null {
   const stateStart = fixedBytes + fixed.readUInt32BE(preambleBytes);
   if (stateStart > stateEnd) return null;
   const json = Buffer.alloc(stateStart - fixedBytes);
-  const state = room(stateEnd - stateStart);
+  const state = allocate(stateEnd - stateStart);
   const tail = Buffer.alloc(crcBytes);
   readAt(descriptor, json, fixedBytes);
   readAt(descriptor, state, stateStart);
@@ -111,9 +111,9 @@ function readAt(descriptor: number, target: Uint8Array, position: number): void 
   let done = 0;
   while (done < target.length) {
     const length = Math.min(target.length - done, 1 << 30);
-    const taken = readSync(descriptor, target, done, length, position + done);
-    if (taken === 0) return;
-    done += taken;
+    const bytesRead = readSync(descriptor, target, done, length, position + done);
+    if (bytesRead === 0) return;
+    done += bytesRead;
   }
 }
 

@@ -8,7 +8,7 @@ import type { Disk, DiskFile } from "./disk.ts";
 /** Small, so that the entries are not delayed by a piece that is being written. */
 const zeros = Buffer.alloc(131_072);
 
-export type Spare = {
+export type SpareSegment = {
   /** Starts the preparation, unless it has started already. `take` reports a failure. */
   prepare(): void;
   /** Resolves to the prepared file. A rejection leaves nothing behind, so call it again. */
@@ -16,7 +16,7 @@ export type Spare = {
   close(): Promise<void>;
 };
 
-export function spareSegment(disk: Disk, path: string, sizeBytes: number): Spare {
+export function createSpareSegment(disk: Disk, path: string, sizeBytes: number): SpareSegment {
   let prepared: Promise<DiskFile> | null = null;
   let isAwaited = false;
 

@@ -1,16 +1,16 @@
 /**
- * Tells a torn write from damage at the end of the log.
+ * Distinguishes a torn write from damage at the end of the log.
  *
  * A torn write was never acknowledged, and may be dropped. A damaged frame may have been. Both fail their CRC, but a
  * frame was certainly written whole if the next write had begun. And it almost certainly was if only one bit is wrong,
- * since a torn write lacks whole sectors. Any other damage to the last frame passes for a torn write.
+ * since a torn write lacks whole sectors. Any other damage to the last frame is treated as a torn write.
  */
-import { checkFrame, findFrameBehind, frameHeaderBytes, isZeroFrom } from "./frame.ts";
+import { checkFrame, findNextFrame, frameHeaderBytes, isZeroFrom } from "./frame.ts";
 
 /** True if the invalid frame at `at` of the last segment may be a write that was cut short. */
 export function mayBeTorn(source: Buffer, at: number, marker: number): boolean {
   if (source.length - at < frameHeaderBytes) return true;
-  if (findFrameBehind(source, at, marker) !== null || hasNextFrameBegun(source, at, marker))
+  if (findNextFrame(source, at, marker) !== null || hasNextFrameBegun(source, at, marker))
     return false;
   const flipped = findFlipInHeader(source, at, marker) ?? findFlipInBody(source, at, marker);
   // If only zeros follow, the write may have stopped just before a last byte with a single bit set.

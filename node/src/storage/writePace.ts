@@ -8,8 +8,8 @@
 export type WritePace = {
   mayBlock(sizeBytes: number): boolean;
   /** Call these after each write, failed or not. @param startedMs by `performance.now()` */
-  noteOnEventLoop(startedMs: number): void;
-  noteInPool(startedMs: number, sizeBytes: number): void;
+  recordEventLoopWrite(startedMs: number): void;
+  recordPoolWrite(startedMs: number, sizeBytes: number): void;
 };
 
 /** If writes took longer on average, they would delay everything else on the event loop. */
@@ -40,12 +40,12 @@ export function createWritePace(): WritePace {
   return {
     mayBlock: (sizeBytes) =>
       sizeBytes <= quickBytesMax && isPoolQuick && performance.now() >= pausedUntilMs,
-    noteOnEventLoop(startedMs) {
+    recordEventLoopWrite(startedMs) {
       const endedMs = performance.now();
       averageMs += lastShare * (endedMs - startedMs - averageMs);
       if (averageMs > quickMsMax) pause(endedMs, endedMs - startedMs);
     },
-    noteInPool(startedMs, sizeBytes) {
+    recordPoolWrite(startedMs, sizeBytes) {
       if (sizeBytes > quickBytesMax) return;
       const endedMs = performance.now();
       if (endedMs - startedMs > poolMsMax) pause(endedMs, endedMs - startedMs);

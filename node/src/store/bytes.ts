@@ -5,22 +5,22 @@
 export type Bytes = string & { readonly brand: "Bytes" };
 
 /** @param text all its characters are below U+0100 */
-export const bytesOf = (text: string): Bytes => text as Bytes;
-export const noBytes = bytesOf("");
+export const toBytes = (text: string): Bytes => text as Bytes;
+export const noBytes = toBytes("");
 
 /** Keys from `from` up to, but not including, `to`. If `to` is null, up to the last key. */
 export type Interval = { readonly from: Bytes; readonly to: Bytes | null };
 
 /** The first key after `key`. */
-export const after = (key: Bytes): Bytes => bytesOf(`${key}\0`);
-export const only = (key: Bytes): Interval => ({ from: key, to: after(key) });
+export const keyAfter = (key: Bytes): Bytes => toBytes(`${key}\0`);
+export const singleKey = (key: Bytes): Interval => ({ from: key, to: keyAfter(key) });
 
 /** All keys that begin with `prefix`. */
-export function startingWith(prefix: Bytes): Interval {
-  const kept = prefix.replace(/\xff+$/, "");
-  if (kept === "") return { from: prefix, to: null };
-  const last = kept.charCodeAt(kept.length - 1);
-  return { from: prefix, to: bytesOf(kept.slice(0, -1) + String.fromCharCode(last + 1)) };
+export function prefixInterval(prefix: Bytes): Interval {
+  const trimmed = prefix.replace(/\xff+$/, "");
+  if (trimmed === "") return { from: prefix, to: null };
+  const last = trimmed.charCodeAt(trimmed.length - 1);
+  return { from: prefix, to: toBytes(trimmed.slice(0, -1) + String.fromCharCode(last + 1)) };
 }
 
 export function isWithin(key: Bytes, { from, to }: Interval): boolean {
@@ -28,7 +28,7 @@ export function isWithin(key: Bytes, { from, to }: Interval): boolean {
 }
 
 /** @returns null when they have no key in common */
-export function intersectionOf(one: Interval, other: Interval): Interval | null {
+export function intersect(one: Interval, other: Interval): Interval | null {
   const from = isWithin(other.from, { from: one.from, to: null }) ? other.from : one.from;
   const [first, second] = [one.to ?? other.to, other.to ?? one.to];
   const to = first === null || second === null || first < second ? first : second;

@@ -1,5 +1,5 @@
 /**
- * A list of changes in the order in which they were made. They are added and taken back at the end,
+ * A list of changes in the order in which they were made. They are added and undone at the end,
  * and forgotten at the beginning.
  *
  * They are kept in blocks: an array of a million items grows by being
@@ -9,7 +9,7 @@ const blockLength = 4096;
 
 export type Changes<Change> = {
   readonly blocks: (Change | undefined)[][];
-  /** Places count from the first change ever made. Those before `begin` are forgotten. */
+  /** Positions count from the first change ever made. Those before `begin` are forgotten. */
   begin: number;
   end: number;
 };
@@ -19,18 +19,20 @@ export function noChanges<Change>(): Changes<Change> {
 }
 
 /** @returns undefined when the change is forgotten, or not made yet */
-export function changeAt<Change>(changes: Changes<Change>, place: number): Change | undefined {
-  return place < changes.begin ? undefined : blockOf(changes, place)?.[place % blockLength];
+export function changeAt<Change>(changes: Changes<Change>, position: number): Change | undefined {
+  return position < changes.begin
+    ? undefined
+    : findBlock(changes, position)?.[position % blockLength];
 }
 
 export function add<Change>(changes: Changes<Change>, change: Change): void {
   const { blocks, end } = changes;
   if (end % blockLength === 0) blocks.push([change]);
-  else blockOf(changes, end)?.push(change);
+  else findBlock(changes, end)?.push(change);
   changes.end += 1;
 }
 
-export function takeLast<Change>(changes: Changes<Change>): void {
+export function removeLast<Change>(changes: Changes<Change>): void {
   const { blocks } = changes;
   const last = blocks.at(-1);
   last?.pop();
@@ -46,6 +48,6 @@ export function forgetFirst(changes: Changes<unknown>): void {
   if (changes.begin % blockLength === 0) changes.blocks.shift();
 }
 
-function blockOf<Change>({ blocks, begin }: Changes<Change>, place: number) {
-  return blocks[Math.floor(place / blockLength) - Math.floor(begin / blockLength)];
+function findBlock<Change>({ blocks, begin }: Changes<Change>, position: number) {
+  return blocks[Math.floor(position / blockLength) - Math.floor(begin / blockLength)];
 }

@@ -1,5 +1,5 @@
 /** Writes and reads numbers and ASCII text one after another. Numbers are big-endian; a text follows its length. */
-import { room } from "../consensus/state/room.ts";
+import { allocate } from "../consensus/state/room.ts";
 
 /** Characters per call of `String.fromCharCode`, as a call can have only a limited number of arguments. */
 const charactersAtOnce = 4096;
@@ -11,16 +11,16 @@ export type Writer = { bytes: Uint8Array; length: number };
 export type Reader = { readonly bytes: Uint8Array; at: number; failed: boolean };
 
 /** The host's functions for long texts: the result is the same as a loop's, but many times faster. */
-export type LongTexts = {
+export type TextCodec = {
   readonly read: (bytes: Uint8Array, start: number, end: number) => string;
   readonly write: (bytes: Uint8Array, at: number, text: string) => void;
 };
 
-let host: LongTexts | null = null;
+let host: TextCodec | null = null;
 
-/** @param by null: use loops, as at first */
-export function handLongTextsTo(by: LongTexts | null): void {
-  host = by;
+/** @param codec null to use loops, which is the default */
+export function setNativeTextCodec(codec: TextCodec | null): void {
+  host = codec;
 }
 
 export function writer(): Writer {
@@ -97,7 +97,7 @@ export function reader(bytes: Uint8Array): Reader {
 }
 
 export function readNumber(from: Reader, size: number): number {
-  if (!has(from, size)) return 0;
+  if (!hasRemaining(from, size)) return 0;
   const { bytes, at: start } = from;
   from.at += size;
   let value = 0;
@@ -107,14 +107,14 @@ export function readNumber(from: Reader, size: number): number {
 
 export function readText(from: Reader): string {
   const length = readNumber(from, 4);
-  if (!has(from, length)) return "";
+  if (!hasRemaining(from, length)) return "";
   const start = from.at;
   from.at += length;
-  return textOf(from.bytes, start, from.at);
+  return decodeLatin1(from.bytes, start, from.at);
 }
 
 /** Reads one character per byte. */
-export function textOf(bytes: Uint8Array, start: number, end: number): string {
+export function decodeLatin1(bytes: Uint8Array, start: number, end: number): string {
   let text = "";
   if (end - start <= shortText) {
     for (let at = start; at < end; at += 1) text += String.fromCharCode(bytes[at] ?? 0);
@@ -130,11 +130,11 @@ export function textOf(bytes: Uint8Array, start: number, end: number): string {
 }
 
 /** Whether everything could be read, and nothing is left over. */
-export function isReadWhole(from: Reader): boolean {
+export function isFullyRead(from: Reader): boolean {
   return !from.failed && from.at === from.bytes.length;
 }
 
-function has(from: Reader, size: number): boolean {
+function hasRemaining(from: Reader, size: number): boolean {
   if (!from.failed && from.at + size <= from.bytes.length) return true;
   from.failed = true;
   return false;
@@ -144,13 +144,13 @@ function has(from: Reader, size: number): boolean {
 export function reserve(to: Writer, size: number): void {
   const needed = to.length + size;
   if (needed <= to.bytes.length) return;
-  const grown = room(Math.max(needed, to.bytes.length * 2));
+  const grown = allocate(Math.max(needed, to.bytes.length * 2));
   grown.set(to.bytes.subarray(0, to.length));
   to.bytes = grown;
 }
 
 /** The bytes of a text with one character per byte, valid until the next call. */
-export function bytesIn(text: string): Uint8Array {
+export function encodeLatin1(text: string): Uint8Array {
   const to = scratchWriter();
   writeCharacters(to, text);
   return writtenSoFar(to);

@@ -2,7 +2,7 @@
 import type { Interval } from "./bytes.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { countAt, RunCount } from "./runCount.ts";
-import { placeIn, runFor } from "./sortedRuns.ts";
+import { findRun, lowerBound } from "./sortedRuns.ts";
 
 /** The number of keys in the first part of an interval, and the rest of the interval; null if nothing is left. */
 export type KeyCount = { readonly count: number; readonly rest: Interval | null };
@@ -16,13 +16,16 @@ const keysAtOnce = 2_000;
  */
 export function countSomeKeys(space: Keyspace, { from, to }: Interval, revision: number): KeyCount {
   const { runs, bounds, summaries } = space.newest;
-  const [first, last] = [runFor(bounds, from), to === null ? runs.length - 1 : runFor(bounds, to)];
-  let [count, looked] = [0, 0];
+  const [first, last] = [
+    findRun(bounds, from),
+    to === null ? runs.length - 1 : findRun(bounds, to),
+  ];
+  let [count, scanned] = [0, 0];
   for (let number = first; number <= last; number += 1) {
     const run = runs[number] ?? [];
     if (number === first || number === last) {
-      const begin = number === first ? placeIn(run, from) : 0;
-      const end = number === last && to !== null ? placeIn(run, to) : run.length;
+      const begin = number === first ? lowerBound(run, from) : 0;
+      const end = number === last && to !== null ? lowerBound(run, to) : run.length;
       count += countAt(run.slice(begin, end), revision);
       continue;
     }
@@ -31,10 +34,10 @@ export function countSomeKeys(space: Keyspace, { from, to }: Interval, revision:
     if (known === undefined) {
       // The next step begins at the end of the run before, so that this run lies inside its interval and gets a count.
       const before = runs[number - 1]?.at(-1);
-      if (looked >= keysAtOnce && before !== undefined) {
+      if (scanned >= keysAtOnce && before !== undefined) {
         return { count: count - countAt([before], revision), rest: { from: before.key, to } };
       }
-      looked += run.length;
+      scanned += run.length;
       known = countRun(space, number, revision);
     }
     count += known;
@@ -44,8 +47,8 @@ export function countSomeKeys(space: Keyspace, { from, to }: Interval, revision:
 
 function countRun({ newest }: Keyspace, number: number, revision: number): number {
   const run = newest.runs[number] ?? [];
-  const kept = newest.summaries[number];
-  const summary = kept instanceof RunCount ? kept : new RunCount(run);
+  const cached = newest.summaries[number];
+  const summary = cached instanceof RunCount ? cached : new RunCount(run);
   newest.summaries[number] = summary;
   const known = summary.get(revision);
   if (known !== undefined) return known;

@@ -7,32 +7,32 @@
 import type { Summary } from "./sortedRuns.ts";
 
 /** The fields of a key's version that counting reads. */
-export type Counted = {
+export type CountedVersion = {
   readonly modRevision: number;
   /** 0 for a deletion. */
   readonly version: number;
-  readonly previous: Counted | null;
+  readonly previous: CountedVersion | null;
 };
 
-/** Each paged list under way needs one. With more lists than this, changed runs are counted again for each page. */
+/** Each paged list in progress needs one. With more lists than this, changed runs are counted again for each page. */
 const earlierCountsMax = 32;
 
-export class RunCount implements Summary<Counted> {
+export class RunCount implements Summary<CountedVersion> {
   #count: number;
   /** No key of the run was created or deleted after this revision. */
   #since = 0;
   /** Counts by revision, all before `#since`. */
   #earlier: Map<number, number> | null = null;
 
-  constructor(run: readonly Counted[]) {
+  constructor(run: readonly CountedVersion[]) {
     this.#count = countAt(run, Number.POSITIVE_INFINITY);
     for (const { modRevision } of run) this.#since = Math.max(this.#since, modRevision);
   }
 
-  update(version: Counted, former: Counted | null): boolean {
+  update(version: CountedVersion, replaced: CountedVersion | null): boolean {
     // An undo or a version from a snapshot changes the past.
-    if (version.previous !== former || version.modRevision < this.#since) return false;
-    const added = countOf(version) - countOf(former);
+    if (version.previous !== replaced || version.modRevision < this.#since) return false;
+    const added = liveCount(version) - liveCount(replaced);
     this.#count += added;
     if (added !== 0) this.#since = version.modRevision;
     return true;
@@ -53,16 +53,16 @@ export class RunCount implements Summary<Counted> {
 }
 
 /** The number of keys that held a value at `revision`, given the newest version of each. */
-export function countAt(newest: readonly Counted[], revision: number): number {
+export function countAt(newest: readonly CountedVersion[], revision: number): number {
   let count = 0;
   for (const each of newest) {
-    let version: Counted | null = each;
+    let version: CountedVersion | null = each;
     while (version !== null && version.modRevision > revision) version = version.previous;
-    count += countOf(version);
+    count += liveCount(version);
   }
   return count;
 }
 
-function countOf(version: Counted | null): number {
+function liveCount(version: CountedVersion | null): number {
   return version === null || version.version === 0 ? 0 : 1;
 }

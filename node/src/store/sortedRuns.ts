@@ -11,8 +11,8 @@ type Keyed = { readonly key: Bytes };
 
 /** Something that a reader has computed from one run, and keeps for later. */
 export type Summary<Item> = {
-  /** Called when `item` joins the run, or replaces `former`. @returns false if the summary is no longer right */
-  update(item: Item, former: Item | null): boolean;
+  /** Called when `item` joins the run, or replaces `replaced`. @returns false if the summary is no longer right */
+  update(item: Item, replaced: Item | null): boolean;
 };
 
 export type SortedRuns<Item extends Keyed> = {
@@ -38,8 +38,8 @@ export function find<Item extends Keyed>(
   { runs, bounds }: SortedRuns<Item>,
   key: Bytes,
 ): Item | null {
-  const run = runs[runFor(bounds, key)] ?? [];
-  const item = run[placeIn(run, key)];
+  const run = runs[findRun(bounds, key)] ?? [];
+  const item = run[lowerBound(run, key)];
   return item?.key === key ? item : null;
 }
 
@@ -48,23 +48,23 @@ export function insert<Item extends Keyed>(into: SortedRuns<Item>, item: Item): 
   const { runs, bounds, summaries } = into;
   const last = runs.at(-1)?.at(-1);
   // A snapshot's keys arrive in order, so most go to the end.
-  const isBehind = last !== undefined && last.key < item.key;
-  const number = isBehind ? runs.length - 1 : runFor(bounds, item.key);
+  const isAfterLast = last !== undefined && last.key < item.key;
+  const number = isAfterLast ? runs.length - 1 : findRun(bounds, item.key);
   const run = runs[number] ?? [];
-  const place = isBehind ? run.length : placeIn(run, item.key);
-  const former = run[place];
-  if (former?.key === item.key) {
-    run[place] = item;
-    updateSummary(into, number, item, former);
-    return former;
+  const position = isAfterLast ? run.length : lowerBound(run, item.key);
+  const replaced = run[position];
+  if (replaced?.key === item.key) {
+    run[position] = item;
+    updateSummary(into, number, item, replaced);
+    return replaced;
   }
   updateSummary(into, number, item, null);
   into.size += 1;
-  run.splice(place, 0, item);
+  run.splice(position, 0, item);
   if (run.length <= itemsMax) return null;
   // Keys that arrive in order leave full runs behind.
-  const isLast = place === run.length - 1 && number === runs.length - 1;
-  const upper = run.splice(isLast ? place : itemsMax / 2);
+  const isLast = position === run.length - 1 && number === runs.length - 1;
+  const upper = run.splice(isLast ? position : itemsMax / 2);
   runs.splice(number + 1, 0, upper);
   bounds.splice(number + 1, 0, upper[0]?.key ?? item.key);
   summaries.splice(number, 1, null, null);
@@ -75,19 +75,19 @@ function updateSummary<Item extends Keyed>(
   { summaries }: SortedRuns<Item>,
   number: number,
   item: Item,
-  former: Item | null,
+  replaced: Item | null,
 ): void {
-  if (summaries[number]?.update(item, former) === false) summaries[number] = null;
+  if (summaries[number]?.update(item, replaced) === false) summaries[number] = null;
 }
 
 export function remove<Item extends Keyed>(from: SortedRuns<Item>, key: Bytes): void {
   const { runs, bounds, summaries } = from;
-  const number = runFor(bounds, key);
+  const number = findRun(bounds, key);
   const run = runs[number] ?? [];
-  const place = placeIn(run, key);
-  if (run[place]?.key !== key) return;
+  const position = lowerBound(run, key);
+  if (run[position]?.key !== key) return;
   from.size -= 1;
-  run.splice(place, 1);
+  run.splice(position, 1);
   summaries[number] = null;
   if (run.length > 0 || runs.length === 1) return;
   runs.splice(number, 1);
@@ -96,25 +96,32 @@ export function remove<Item extends Keyed>(from: SortedRuns<Item>, key: Bytes): 
 }
 
 /**
- * Replaces each item of the interval with the result of `other`, which must have the same key.
+ * Replaces each item of the interval with the result of `replace`, which must have the same key.
  *
  * The end is searched once, because comparing every key would take most of the time.
  */
 export function replaceWithin<Item extends Keyed>(
   within: SortedRuns<Item>,
   { from, to }: Interval,
-  other: (item: Item) => Item,
+  replace: (item: Item) => Item,
 ): void {
   const { runs, bounds } = within;
-  const [first, last] = [runFor(bounds, from), to === null ? runs.length - 1 : runFor(bounds, to)];
+  const [first, last] = [
+    findRun(bounds, from),
+    to === null ? runs.length - 1 : findRun(bounds, to),
+  ];
   for (let number = first; number <= last; number += 1) {
     const run = runs[number] ?? [];
-    const end = number === last && to !== null ? placeIn(run, to) : run.length;
-    for (let place = number === first ? placeIn(run, from) : 0; place < end; place += 1) {
-      const item = run[place];
+    const end = number === last && to !== null ? lowerBound(run, to) : run.length;
+    for (
+      let position = number === first ? lowerBound(run, from) : 0;
+      position < end;
+      position += 1
+    ) {
+      const item = run[position];
       if (item === undefined) continue;
-      const replacement = other(item);
-      run[place] = replacement;
+      const replacement = replace(item);
+      run[position] = replacement;
       if (replacement !== item) updateSummary(within, number, replacement, item);
     }
   }
@@ -128,15 +135,15 @@ export function visitFrom<Item extends Keyed>(
   key: Bytes,
   visit: (item: Item) => boolean,
 ): void {
-  let number = runFor(bounds, key);
-  let place = placeIn(runs[number] ?? [], key);
+  let number = findRun(bounds, key);
+  let position = lowerBound(runs[number] ?? [], key);
   for (; number < runs.length; number += 1) {
     const run = runs[number] ?? [];
-    for (; place < run.length; place += 1) {
-      const item = run[place];
+    for (; position < run.length; position += 1) {
+      const item = run[position];
       if (item === undefined || !visit(item)) return;
     }
-    place = 0;
+    position = 0;
   }
 }
 
@@ -145,26 +152,29 @@ export function countWithin<Item extends Keyed>(
   { runs, bounds }: SortedRuns<Item>,
   { from, to }: Interval,
 ): number {
-  const [first, last] = [runFor(bounds, from), to === null ? runs.length - 1 : runFor(bounds, to)];
-  let count = -placeIn(runs[first] ?? [], from);
+  const [first, last] = [
+    findRun(bounds, from),
+    to === null ? runs.length - 1 : findRun(bounds, to),
+  ];
+  let count = -lowerBound(runs[first] ?? [], from);
   for (let number = first; number < last; number += 1) count += runs[number]?.length ?? 0;
   const end = runs[last] ?? [];
-  return count + (to === null ? end.length : placeIn(end, to));
+  return count + (to === null ? end.length : lowerBound(end, to));
 }
 
 /** A key about a thousand items into the interval; null if it has no more than that. */
-export function pageEndIn<Item extends Keyed>(
+export function findPageEnd<Item extends Keyed>(
   { runs, bounds }: SortedRuns<Item>,
   { from, to }: Interval,
 ): Bytes | null {
-  const key = runs[runFor(bounds, from) + runsInPage]?.[0]?.key ?? null;
+  const key = runs[findRun(bounds, from) + runsInPage]?.[0]?.key ?? null;
   return key !== null && (to === null || key < to) ? key : null;
 }
 
 const runsInPage = 3;
 
 /** The run in which `key` belongs. */
-export function runFor(bounds: readonly Bytes[], key: Bytes): number {
+export function findRun(bounds: readonly Bytes[], key: Bytes): number {
   let low = 0;
   let high = bounds.length - 1;
   while (low < high) {
@@ -177,7 +187,7 @@ export function runFor(bounds: readonly Bytes[], key: Bytes): number {
 }
 
 /** The index of the first item at or after `key`. */
-export function placeIn(run: readonly Keyed[], key: Bytes): number {
+export function lowerBound(run: readonly Keyed[], key: Bytes): number {
   let low = 0;
   let high = run.length;
   while (low < high) {

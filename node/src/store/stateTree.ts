@@ -21,7 +21,7 @@ export type Sha256 = (bytes: Uint8Array) => string;
 /** Hashes are text with one character per byte. */
 export type Leaf = { readonly keyHash: string; readonly recordHash: string };
 
-/** The path from the root to a key's place. */
+/** The path from the root to a key's position. */
 export type TreePath = {
   /** The sibling hashes along the path, from the root down. */
   readonly siblings: readonly string[];
@@ -31,8 +31,8 @@ export type TreePath = {
 
 /** How the tree reads its items. An item must give the same hashes for as long as it is in the tree. */
 export type ItemReader<Item> = {
-  keyHashOf(item: Item): string;
-  recordHashOf(item: Item): string;
+  hashKey(item: Item): string;
+  hashRecord(item: Item): string;
   isSameKey(older: Item, newer: Item): boolean;
 };
 
@@ -73,14 +73,14 @@ const keyHashBits = 8 * hashBytes;
 const prefixBits = 32;
 
 function set<Item>({ nodes, reader, sha256, changes }: Tree<Item>, item: Item): void {
-  const keyHash = reader.keyHashOf(item);
-  const leaf = nodes.addLeaf(prefixOf(keyHash), item);
-  nodes.setHash(leaf, hashPair(sha256, 0, keyHash, reader.recordHashOf(item)));
+  const keyHash = reader.hashKey(item);
+  const leaf = nodes.addLeaf(hashPrefix(keyHash), item);
+  nodes.setHash(leaf, hashPair(sha256, 0, keyHash, reader.hashRecord(item)));
   changes.push(leaf);
 }
 
 function remove<Item>({ nodes, reader, changes }: Tree<Item>, item: Item): void {
-  changes.push(-nodes.addLeaf(prefixOf(reader.keyHashOf(item)), item));
+  changes.push(-nodes.addLeaf(hashPrefix(reader.hashKey(item)), item));
 }
 
 /** Each of these takes about 0.1 ms. */
@@ -96,7 +96,7 @@ function* rehash<Item>(tree: Tree<Item>): Steps<string> {
   const firsts = new Int32Array(2 ** depth).fill(-1);
   const nexts = new Int32Array(changes.length);
   for (let at = changes.length - 1; at >= 0; at -= 1) {
-    const prefix = nodes.prefixOf(-Math.abs(changes[at] ?? none));
+    const prefix = nodes.getPrefix(-Math.abs(changes[at] ?? none));
     const subtree = depth === 0 ? 0 : prefix >>> (prefixBits - depth);
     nexts[at] = firsts[subtree] ?? -1;
     firsts[subtree] = at;
@@ -109,19 +109,19 @@ function* rehash<Item>(tree: Tree<Item>): Steps<string> {
       else removeLeaf(tree, -change);
     }
     // The subtree's top may still get another parent, so it is hashed at the end.
-    const top = topOf(tree, subtree, depth);
+    const top = findSubtreeTop(tree, subtree, depth);
     if (nodes.isStale(top)) yield* hashStale(tree, [top], 1);
     if (depth > 0) yield;
   }
   if (nodes.isStale(tree.root)) yield* hashStale(tree, [tree.root], 0);
-  return tree.root === none ? emptyRoot : nodes.hashOf(tree.root);
+  return tree.root === none ? emptyRoot : nodes.getHash(tree.root);
 }
 
 /** The first node at or below `depth` on the path to a subtree. @param subtree the first `depth` bits of its keys */
-function topOf<Item>({ nodes, root }: Tree<Item>, subtree: number, depth: number): number {
+function findSubtreeTop<Item>({ nodes, root }: Tree<Item>, subtree: number, depth: number): number {
   let node = root;
-  while (isBranch(node) && nodes.depthOf(node) < depth) {
-    node = nodes.childOf(node, (subtree >>> (depth - 1 - nodes.depthOf(node))) & 1);
+  while (isBranch(node) && nodes.getDepth(node) < depth) {
+    node = nodes.getChild(node, (subtree >>> (depth - 1 - nodes.getDepth(node))) & 1);
   }
   return node;
 }
@@ -141,7 +141,7 @@ function insertLeaf<Item>(tree: Tree<Item>, leaf: number): void {
   // The sibling gets another parent, so its hash includes fewer branches with one child.
   if (isBranch(sibling)) nodes.markStale(sibling);
   const branch =
-    keyBitOf(tree, leaf, depth) === 0
+    keyBit(tree, leaf, depth) === 0
       ? nodes.addBranch(depth, leaf, sibling)
       : nodes.addBranch(depth, sibling, leaf);
   link(tree, parent, leaf, branch);
@@ -155,8 +155,8 @@ function removeLeaf<Item>(tree: Tree<Item>, named: number): void {
     const parent = markPath(tree, leaf, keyHashBits);
     if (parent === none) tree.root = none;
     else {
-      const depth = nodes.depthOf(parent);
-      const sibling = nodes.childOf(parent, 1 - keyBitOf(tree, leaf, depth));
+      const depth = nodes.getDepth(parent);
+      const sibling = nodes.getChild(parent, 1 - keyBit(tree, leaf, depth));
       if (isBranch(sibling)) nodes.markStale(sibling);
       link(tree, markPath(tree, leaf, depth), leaf, sibling);
       nodes.free(parent);
@@ -174,20 +174,20 @@ function nearestLeaf<Item>(tree: Tree<Item>, leaf: number): number {
 }
 
 function haveSameKey<Item>({ nodes, reader }: Tree<Item>, older: number, newer: number): boolean {
-  if (nodes.prefixOf(older) !== nodes.prefixOf(newer)) return false;
-  return reader.isSameKey(nodes.itemOf(older), nodes.itemOf(newer));
+  if (nodes.getPrefix(older) !== nodes.getPrefix(newer)) return false;
+  return reader.isSameKey(nodes.getItem(older), nodes.getItem(newer));
 }
 
 /** A bit of the hash of a leaf's key. Bits beyond the prefix are rarely needed, and are computed again. */
-function keyBitOf<Item>({ nodes, reader }: Tree<Item>, leaf: number, bit: number): number {
-  if (bit >= prefixBits) return bitOf(reader.keyHashOf(nodes.itemOf(leaf)), bit);
-  return (nodes.prefixOf(leaf) >>> (prefixBits - 1 - bit)) & 1;
+function keyBit<Item>({ nodes, reader }: Tree<Item>, leaf: number, bit: number): number {
+  if (bit >= prefixBits) return bitAt(reader.hashKey(nodes.getItem(leaf)), bit);
+  return (nodes.getPrefix(leaf) >>> (prefixBits - 1 - bit)) & 1;
 }
 
 /** The number of leading bits that the hashes of two different keys have in common. */
 function sharedBits<Item>(tree: Tree<Item>, a: number, b: number): number {
-  let bits = Math.clz32(tree.nodes.prefixOf(a) ^ tree.nodes.prefixOf(b));
-  while (bits < keyHashBits && keyBitOf(tree, a, bits) === keyBitOf(tree, b, bits)) bits += 1;
+  let bits = Math.clz32(tree.nodes.getPrefix(a) ^ tree.nodes.getPrefix(b));
+  while (bits < keyHashBits && keyBit(tree, a, bits) === keyBit(tree, b, bits)) bits += 1;
   return bits;
 }
 
@@ -195,7 +195,7 @@ function sharedBits<Item>(tree: Tree<Item>, a: number, b: number): number {
 function markPath<Item>(tree: Tree<Item>, leaf: number, depth: number): number {
   const { nodes } = tree;
   let last = none;
-  for (let node = tree.root; isBranch(node) && nodes.depthOf(node) < depth; ) {
+  for (let node = tree.root; isBranch(node) && nodes.getDepth(node) < depth; ) {
     nodes.markStale(node);
     last = node;
     node = childTowards(tree, node, leaf);
@@ -204,13 +204,13 @@ function markPath<Item>(tree: Tree<Item>, leaf: number, depth: number): number {
 }
 
 function childTowards<Item>(tree: Tree<Item>, branch: number, leaf: number): number {
-  return tree.nodes.childOf(branch, keyBitOf(tree, leaf, tree.nodes.depthOf(branch)));
+  return tree.nodes.getChild(branch, keyBit(tree, leaf, tree.nodes.getDepth(branch)));
 }
 
 /** Replaces the parent's child on the path to a leaf's key. The root counts as the child of `none`. */
 function link<Item>(tree: Tree<Item>, parent: number, leaf: number, child: number): void {
   if (parent === none) tree.root = child;
-  else tree.nodes.setChild(parent, keyBitOf(tree, leaf, tree.nodes.depthOf(parent)), child);
+  else tree.nodes.setChild(parent, keyBit(tree, leaf, tree.nodes.getDepth(parent)), child);
 }
 
 /**
@@ -229,8 +229,8 @@ function hashSome<Item>(tree: Tree<Item>, path: number[], keptCount: number): bo
   for (let hashed = 0; hashed < branchesAtOnce; ) {
     const branch = path.at(-1);
     if (branch === undefined) return true;
-    const left = nodes.childOf(branch, 0);
-    const next = nodes.isStale(left) ? left : nodes.childOf(branch, 1);
+    const left = nodes.getChild(branch, 0);
+    const next = nodes.isStale(left) ? left : nodes.getChild(branch, 1);
     if (nodes.isStale(next)) {
       path.push(next);
       continue;
@@ -238,7 +238,7 @@ function hashSome<Item>(tree: Tree<Item>, path: number[], keptCount: number): bo
     if (path.length === keptCount) return true;
     path.pop();
     const parent = path.at(-1);
-    const depth = parent === undefined ? 0 : nodes.depthOf(parent) + 1;
+    const depth = parent === undefined ? 0 : nodes.getDepth(parent) + 1;
     nodes.setHash(branch, hashAtDepth(tree, branch, depth));
     hashed += 1;
   }
@@ -249,21 +249,21 @@ function hashSome<Item>(tree: Tree<Item>, path: number[], keptCount: number): bo
 function hashAtDepth<Item>(tree: Tree<Item>, branch: number, depth: number): string {
   const { nodes, sha256 } = tree;
   input[0] = 1;
-  nodes.copyHash(nodes.childOf(branch, 0), inputWords, 1);
-  nodes.copyHash(nodes.childOf(branch, 1), inputWords, 1 + hashWords);
+  nodes.copyHash(nodes.getChild(branch, 0), inputWords, 1);
+  nodes.copyHash(nodes.getChild(branch, 1), inputWords, 1 + hashWords);
   let hash = sha256(input);
-  for (let bit = nodes.depthOf(branch) - 1; bit >= depth; bit -= 1) {
-    const isToRight = sharedBitOf(tree, branch, bit) === 1;
+  for (let bit = nodes.getDepth(branch) - 1; bit >= depth; bit -= 1) {
+    const isToRight = sharedBit(tree, branch, bit) === 1;
     hash = isToRight ? branchHash(sha256, emptyRoot, hash) : branchHash(sha256, hash, emptyRoot);
   }
   return hash;
 }
 
 /** A bit before the branch's depth. It is the same for all keys below the branch. */
-function sharedBitOf<Item>(tree: Tree<Item>, branch: number, bit: number): number {
+function sharedBit<Item>(tree: Tree<Item>, branch: number, bit: number): number {
   let node = branch;
-  while (isBranch(node)) node = tree.nodes.childOf(node, 0);
-  return keyBitOf(tree, node, bit);
+  while (isBranch(node)) node = tree.nodes.getChild(node, 0);
+  return keyBit(tree, node, bit);
 }
 
 function pathTo<Item>(tree: Tree<Item>, keyHash: string): TreePath {
@@ -272,19 +272,19 @@ function pathTo<Item>(tree: Tree<Item>, keyHash: string): TreePath {
   let node = tree.root;
   while (isBranch(node)) {
     const depth = siblings.length;
-    const side = bitOf(keyHash, depth);
-    if (depth === nodes.depthOf(node)) {
-      siblings.push(nodes.hashOf(nodes.childOf(node, 1 - side)));
-      node = nodes.childOf(node, side);
-    } else if (side === sharedBitOf(tree, node, depth)) siblings.push(emptyRoot);
+    const side = bitAt(keyHash, depth);
+    if (depth === nodes.getDepth(node)) {
+      siblings.push(nodes.getHash(nodes.getChild(node, 1 - side)));
+      node = nodes.getChild(node, side);
+    } else if (side === sharedBit(tree, node, depth)) siblings.push(emptyRoot);
     else {
       siblings.push(hashAtDepth(tree, node, depth + 1));
       node = none;
     }
   }
   if (!isLeaf(node)) return { siblings, leaf: null };
-  const item = nodes.itemOf(node);
-  const leaf = { keyHash: reader.keyHashOf(item), recordHash: reader.recordHashOf(item) };
+  const item = nodes.getItem(node);
+  const leaf = { keyHash: reader.hashKey(item), recordHash: reader.hashRecord(item) };
   return { siblings, leaf };
 }
 
@@ -300,12 +300,12 @@ export function rootOfPath(
 ): string | null {
   const depth = siblings.length;
   for (let bit = 0; leaf !== null && bit < depth; bit += 1) {
-    if (bitOf(leaf.keyHash, bit) !== bitOf(keyHash, bit)) return null;
+    if (bitAt(leaf.keyHash, bit) !== bitAt(keyHash, bit)) return null;
   }
   let hash = leaf === null ? emptyRoot : leafHash(sha256, leaf);
   for (let bit = depth - 1; bit >= 0; bit -= 1) {
     const sibling = siblings[bit] ?? "";
-    const isToRight = bitOf(keyHash, bit) === 1;
+    const isToRight = bitAt(keyHash, bit) === 1;
     hash = isToRight ? branchHash(sha256, sibling, hash) : branchHash(sha256, hash, sibling);
   }
   return hash;
@@ -336,12 +336,12 @@ function write(hash: string, to: Uint8Array, start: number): void {
 }
 
 /** The first 32 bits, as a signed integer. */
-function prefixOf(hash: string): number {
+function hashPrefix(hash: string): number {
   let prefix = 0;
   for (let at = 0; at < 4; at += 1) prefix = (prefix << 8) | hash.charCodeAt(at);
   return prefix;
 }
 
-function bitOf(hash: string, depth: number): number {
+function bitAt(hash: string, depth: number): number {
   return (hash.charCodeAt(depth >>> 3) >>> (7 - (depth & 7))) & 1;
 }

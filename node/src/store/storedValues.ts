@@ -1,12 +1,12 @@
 /**
- * Versions whose value is in a file. Memory keeps the value's place and SHA-256(salt ‖ value), the hash that the log and
+ * Versions whose value is in a file. Memory keeps the value's location and SHA-256(salt ‖ value), the hash that the log and
  * the state tree use anyway. Every read is checked against it, so a disk can withhold a value but not change it.
  *
  * `value` and `salt` are getters, which read the disk at once unless the value is cached. Code that serves clients
  * first waits for `loadValues`, so that the event loop does not block and a damaged value can be fetched again.
  */
 import { ClusterError } from "../errors.ts";
-import { type Bytes, bytesOf } from "./bytes.ts";
+import { type Bytes, toBytes } from "./bytes.ts";
 import type { Steps } from "./steps.ts";
 import type { Version } from "./version.ts";
 import { saltBytes } from "./writes.ts";
@@ -32,7 +32,7 @@ export type ValueWriter = Pick<ValueReader, "hold"> & {
 
 export type ValueFile = { readonly name: string; readonly reader: ValueReader };
 
-export type ValuePlace = {
+export type ValueLocation = {
   readonly file: ValueFile;
   /** Where the salt begins. The value follows it. */
   readonly offset: number;
@@ -42,14 +42,14 @@ export type ValuePlace = {
 
 export const notCached = -1;
 
-export class StoredVersion implements Version, ValuePlace {
+export class StoredVersion implements Version, ValueLocation {
   readonly key: Bytes;
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
   readonly lease: Bytes;
   previous: Version | null;
-  /** The place changes when cleaning moves the value. */
+  /** The location changes when cleaning moves the value. */
   file: ValueFile;
   offset: number;
   readonly valueBytes: number;
@@ -57,27 +57,27 @@ export class StoredVersion implements Version, ValuePlace {
   /** Only the reader uses this. */
   cachedAt = notCached;
 
-  constructor(fields: Omit<Version, "value" | "salt">, place: ValuePlace) {
+  constructor(fields: Omit<Version, "value" | "salt">, location: ValueLocation) {
     this.key = fields.key;
     this.createRevision = fields.createRevision;
     this.modRevision = fields.modRevision;
     this.version = fields.version;
     this.lease = fields.lease;
     this.previous = fields.previous;
-    this.file = place.file;
-    this.offset = place.offset;
-    this.valueBytes = place.valueBytes;
-    this.valueHash = place.valueHash;
+    this.file = location.file;
+    this.offset = location.offset;
+    this.valueBytes = location.valueBytes;
+    this.valueHash = location.valueHash;
   }
 
   /** @throws ValueUnavailableError */
   get value(): Bytes {
-    return bytesOf(this.file.reader.read(this, saltBytes, saltBytes + this.valueBytes));
+    return toBytes(this.file.reader.read(this, saltBytes, saltBytes + this.valueBytes));
   }
 
   /** @throws ValueUnavailableError */
   get salt(): Bytes {
-    return bytesOf(this.file.reader.read(this, 0, saltBytes));
+    return toBytes(this.file.reader.read(this, 0, saltBytes));
   }
 }
 
@@ -98,12 +98,12 @@ export class ValueUnavailableError extends ClusterError<{
 }
 
 /** Does not read the disk. */
-export function valueBytesOf(version: Version): number {
+export function valueSize(version: Version): number {
   return version instanceof StoredVersion ? version.valueBytes : (version.value?.length ?? 0);
 }
 
 /** The bytes that the version takes in a file of values. */
-export function fileBytesOf(version: Version): number {
+export function sizeInFile(version: Version): number {
   return version instanceof StoredVersion ? saltBytes + version.valueBytes : 0;
 }
 
@@ -123,7 +123,7 @@ const loadedMax = 2_048;
 
 /** Loads the values of a long list from `start` on, as many as are worth reading together. */
 export function* loadAhead(versions: readonly Version[], start: number): Steps<void> {
-  const [batch = []] = batchesOf(versions.slice(start, start + loadedMax), loadedBytesMax);
+  const [batch = []] = splitIntoBatches(versions.slice(start, start + loadedMax), loadedBytesMax);
   yield* loadValues(batch);
 }
 
@@ -144,13 +144,13 @@ export function* visitLoaded(
     }
     if (needsLoading(version)) yield* loadAhead(versions, number);
     if (!visit(version)) return false;
-    bytes += version.key.length + valueBytesOf(version);
+    bytes += version.key.length + valueSize(version);
   }
   return true;
 }
 
 /** Splits versions into lists with about `bytesMax` in files each. */
-export function batchesOf<Each extends Version>(
+export function splitIntoBatches<Each extends Version>(
   versions: readonly Each[],
   bytesMax: number,
 ): Each[][] {
@@ -162,7 +162,7 @@ export function batchesOf<Each extends Version>(
       bytes = 0;
     }
     batches.at(-1)?.push(version);
-    bytes += fileBytesOf(version);
+    bytes += sizeInFile(version);
   }
   return batches;
 }

@@ -4,7 +4,7 @@
  *
  * Branches have positive numbers, and leaves negative ones.
  */
-import { textOf } from "./codec.ts";
+import { decodeLatin1 } from "./codec.ts";
 
 export const hashBytes = 32;
 /** The number for "no node". */
@@ -15,7 +15,7 @@ export const isBranch = (node: number): boolean => node > 0;
 
 const pageBits = 10;
 const pageSize = 1 << pageBits;
-const placeOf = (number: number): number => number & (pageSize - 1);
+const indexInPage = (number: number): number => number & (pageSize - 1);
 
 /** A hash is copied as this many 32-bit words. */
 export const hashWords = hashBytes / 4;
@@ -61,36 +61,36 @@ class Slots {
   }
 
   get(slot: number, field: number): number {
-    return pageOf(this.#words, slot)[placeOf(slot) * this.#slotWords + field] ?? none;
+    return getPage(this.#words, slot)[indexInPage(slot) * this.#slotWords + field] ?? none;
   }
 
   set(slot: number, field: number, value: number): void {
-    pageOf(this.#words, slot)[placeOf(slot) * this.#slotWords + field] = value;
+    getPage(this.#words, slot)[indexInPage(slot) * this.#slotWords + field] = value;
   }
 
   setHash(slot: number, hash: string): void {
-    const bytes = pageOf(this.#bytes, slot);
+    const bytes = getPage(this.#bytes, slot);
     const start = 4 * this.#firstWordOfHash(slot);
     for (let at = 0; at < hashBytes; at += 1) bytes[start + at] = hash.charCodeAt(at);
   }
 
-  hashOf(slot: number): string {
+  getHash(slot: number): string {
     const start = 4 * this.#firstWordOfHash(slot);
-    return textOf(pageOf(this.#bytes, slot), start, start + hashBytes);
+    return decodeLatin1(getPage(this.#bytes, slot), start, start + hashBytes);
   }
 
   copyHash(slot: number, to: Int32Array, toStart: number): void {
-    const words = pageOf(this.#words, slot);
+    const words = getPage(this.#words, slot);
     const start = this.#firstWordOfHash(slot);
     for (let at = 0; at < hashWords; at += 1) to[toStart + at] = words[start + at] ?? 0;
   }
 
   #firstWordOfHash(slot: number): number {
-    return placeOf(slot) * this.#slotWords + this.#fieldCount;
+    return indexInPage(slot) * this.#slotWords + this.#fieldCount;
   }
 }
 
-function pageOf<Page>(pages: readonly Page[], slot: number): Page {
+function getPage<Page>(pages: readonly Page[], slot: number): Page {
   const page = pages[slot >>> pageBits];
   if (page === undefined) throw new Error(`expected a node of the state tree, got ${slot}`);
   return page;
@@ -110,7 +110,7 @@ export class Nodes<Item> {
     const slot = this.#leaves.add();
     if (slot >>> pageBits === this.#items.length) this.#items.push(new Array(pageSize));
     this.#leaves.set(slot, 0, prefix);
-    pageOf(this.#items, slot)[placeOf(slot)] = item;
+    getPage(this.#items, slot)[indexInPage(slot)] = item;
     return -slot;
   }
 
@@ -129,22 +129,22 @@ export class Nodes<Item> {
       this.#branches.free(node);
       return;
     }
-    pageOf(this.#items, -node)[placeOf(-node)] = undefined;
+    getPage(this.#items, -node)[indexInPage(-node)] = undefined;
     this.#leaves.free(-node);
   }
 
-  prefixOf(leaf: number): number {
+  getPrefix(leaf: number): number {
     return this.#leaves.get(-leaf, 0);
   }
 
-  itemOf(leaf: number): Item {
-    const item = pageOf(this.#items, -leaf)[placeOf(-leaf)];
+  getItem(leaf: number): Item {
+    const item = getPage(this.#items, -leaf)[indexInPage(-leaf)];
     if (item === undefined) throw new Error(`expected a leaf of the state tree, got ${leaf}`);
     return item;
   }
 
   /** @param side 0 for the left child, 1 for the right one */
-  childOf(branch: number, side: number): number {
+  getChild(branch: number, side: number): number {
     return this.#branches.get(branch, side);
   }
 
@@ -152,7 +152,7 @@ export class Nodes<Item> {
     this.#branches.set(branch, side, child);
   }
 
-  depthOf(branch: number): number {
+  getDepth(branch: number): number {
     return this.#branches.get(branch, depthField) & ~staleBit;
   }
 
@@ -162,17 +162,17 @@ export class Nodes<Item> {
   }
 
   markStale(branch: number): void {
-    this.#branches.set(branch, depthField, this.depthOf(branch) | staleBit);
+    this.#branches.set(branch, depthField, this.getDepth(branch) | staleBit);
   }
 
   /** Afterwards the node is not stale. */
   setHash(node: number, hash: string): void {
     this.#slotsOf(node).setHash(Math.abs(node), hash);
-    if (isBranch(node)) this.#branches.set(node, depthField, this.depthOf(node));
+    if (isBranch(node)) this.#branches.set(node, depthField, this.getDepth(node));
   }
 
-  hashOf(node: number): string {
-    return this.#slotsOf(node).hashOf(Math.abs(node));
+  getHash(node: number): string {
+    return this.#slotsOf(node).getHash(Math.abs(node));
   }
 
   copyHash(node: number, to: Int32Array, toStart: number): void {

@@ -9,7 +9,7 @@
 
 import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { jsonOf, textOf } from "../textFile.ts";
+import { decodeText, parseJsonText } from "../textFile.ts";
 
 export type OsMeasurements = {
   readonly name: string;
@@ -40,7 +40,7 @@ const schema = z
 export function readOsMeasurements(file: string): readonly OsMeasurements[] {
   let value: unknown;
   try {
-    value = jsonOf(textOf(readFileSync(file)));
+    value = parseJsonText(decodeText(readFileSync(file)));
   } catch (error) {
     throw new Error(`the OS measurements cannot be read from ${file}: ${(error as Error).message}`);
   }

@@ -8,7 +8,7 @@
  */
 type Labels = Readonly<Record<string, string>>;
 
-type Described = {
+type MetricDescriptor = {
   readonly name: string;
   readonly help: string;
   readonly labels?: readonly string[];
@@ -19,79 +19,90 @@ export type Histogram = { observe(value: number, labels?: Labels): void; text():
 export type Gauge = { text(): string };
 
 /** @param type a gauge may also decrease */
-export function createCounter(described: Described, type: "gauge" | "counter"): Counter {
-  const series = seriesOf(described, () => ({ value: 0 }));
+export function createCounter(descriptor: MetricDescriptor, type: "gauge" | "counter"): Counter {
+  const series = createSeries(descriptor, () => ({ value: 0 }));
   return {
     add(by, labels) {
       series.at(labels).value += by;
     },
     text() {
-      const { name } = described;
-      const lines = series.all.map(([labels, { value }]) => line(name, labels, value));
-      return headOf(described, type) + lines.join("");
+      const { name } = descriptor;
+      const lines = series.all.map(([labels, { value }]) => formatSample(name, labels, value));
+      return formatHeader(descriptor, type) + lines.join("");
     },
   };
 }
 
 /** @param read returns null if there is no value at present */
 export function createGauge(
-  described: Described,
+  descriptor: MetricDescriptor,
   type: "gauge" | "counter",
   read: () => number | null,
 ): Gauge {
   return {
     text() {
       const value = read();
-      return headOf(described, type) + (value === null ? "" : line(described.name, "", value));
+      return (
+        formatHeader(descriptor, type) +
+        (value === null ? "" : formatSample(descriptor.name, "", value))
+      );
     },
   };
 }
 
 /** @param buckets the upper bounds, in order */
-export function createHistogram(described: Described, buckets: readonly number[]): Histogram {
-  const { name } = described;
+export function createHistogram(
+  descriptor: MetricDescriptor,
+  buckets: readonly number[],
+): Histogram {
+  const { name } = descriptor;
   const bounds = [...buckets, Number.POSITIVE_INFINITY];
-  const series = seriesOf(described, () => ({ counts: bounds.map(() => 0), sum: 0 }));
+  const series = createSeries(descriptor, () => ({ counts: bounds.map(() => 0), sum: 0 }));
 
-  function linesOf(labels: string, { counts, sum }: { counts: number[]; sum: number }): string {
+  function formatLines(labels: string, { counts, sum }: { counts: number[]; sum: number }): string {
     const before = labels === "" ? "" : `${labels},`;
     let total = 0;
-    const lines = bounds.map((bound, place) => {
-      total += counts[place] ?? 0;
+    const lines = bounds.map((bound, bucket) => {
+      total += counts[bucket] ?? 0;
       const printed = Number.isFinite(bound) ? bound : "+Inf";
-      return line(`${name}_bucket`, `${before}le="${printed}"`, total);
+      return formatSample(`${name}_bucket`, `${before}le="${printed}"`, total);
     });
-    return lines.join("") + line(`${name}_sum`, labels, sum) + line(`${name}_count`, labels, total);
+    return (
+      lines.join("") +
+      formatSample(`${name}_sum`, labels, sum) +
+      formatSample(`${name}_count`, labels, total)
+    );
   }
 
   return {
     observe(value, labels) {
       const distribution = series.at(labels);
-      let place = 0;
-      while (value > (bounds[place] ?? 0)) place += 1;
-      distribution.counts[place] = (distribution.counts[place] ?? 0) + 1;
+      let bucket = 0;
+      while (value > (bounds[bucket] ?? 0)) bucket += 1;
+      distribution.counts[bucket] = (distribution.counts[bucket] ?? 0) + 1;
       distribution.sum += value;
     },
-    text: () => headOf(described, "histogram") + series.all.map((one) => linesOf(...one)).join(""),
+    text: () =>
+      formatHeader(descriptor, "histogram") + series.all.map((one) => formatLines(...one)).join(""),
   };
 }
 
 /** A tree with one level per label. Joining the values into one key takes more than twice as long. */
-type Branch<Held> = { readonly by: Map<string, Branch<Held>>; held: Held | null };
+type LabelNode<Value> = { readonly by: Map<string, LabelNode<Value>>; held: Value | null };
 
 /** The values of a metric for each set of labels. */
-function seriesOf<Held>({ labels: names = [] }: Described, begin: () => Held) {
-  const all: (readonly [labels: string, held: Held])[] = [];
-  const root: Branch<Held> = { by: new Map(), held: null };
+function createSeries<Value>({ labels: names = [] }: MetricDescriptor, createValue: () => Value) {
+  const all: (readonly [labels: string, held: Value])[] = [];
+  const root: LabelNode<Value> = { by: new Map(), held: null };
   /** Frequent callers pass the same object again and again. */
-  let last: { readonly labels: Labels | undefined; readonly held: Held } | null = null;
+  let last: { readonly labels: Labels | undefined; readonly held: Value } | null = null;
 
-  function at(labels: Labels | undefined): Held {
+  function at(labels: Labels | undefined): Value {
     if (last === null || last.labels !== labels) last = { labels, held: find(labels) };
     return last.held;
   }
 
-  function find(labels: Labels | undefined): Held {
+  function find(labels: Labels | undefined): Value {
     let branch = root;
     for (const name of names) {
       const value = labels?.[name] ?? "";
@@ -102,13 +113,16 @@ function seriesOf<Held>({ labels: names = [] }: Described, begin: () => Held) {
       }
       branch = next;
     }
-    branch.held ??= added(labels);
+    branch.held ??= addSeries(labels);
     return branch.held;
   }
 
-  function added(labels: Labels | undefined): Held {
-    const held = begin();
-    all.push([names.map((name) => `${name}="${escaped(labels?.[name] ?? "")}"`).join(","), held]);
+  function addSeries(labels: Labels | undefined): Value {
+    const held = createValue();
+    all.push([
+      names.map((name) => `${name}="${escapeLabel(labels?.[name] ?? "")}"`).join(","),
+      held,
+    ]);
     return held;
   }
 
@@ -117,14 +131,14 @@ function seriesOf<Held>({ labels: names = [] }: Described, begin: () => Held) {
   return { at, all };
 }
 
-function escaped(value: string): string {
+function escapeLabel(value: string): string {
   return value.replaceAll("\\", "\\\\").replaceAll('"', '\\"').replaceAll("\n", "\\n");
 }
 
-function headOf({ name, help }: Described, type: string): string {
+function formatHeader({ name, help }: MetricDescriptor, type: string): string {
   return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
 }
 
-function line(name: string, labels: string, value: number): string {
+function formatSample(name: string, labels: string, value: number): string {
   return `${name}${labels === "" ? "" : `{${labels}}`} ${value}\n`;
 }

@@ -1,5 +1,5 @@
 /**
- * Gives back the memory that a node's start has used, once, when the node first rests.
+ * Gives back the memory that a node's start has used, once, when the node first becomes idle.
  *
  * An idle node makes too little garbage for V8 to shrink its heap. A collection that also compacts the heap and frees
  * its pages returns over 20 MiB, for about 50 ms of processor time. It is not repeated: it also drops compiled code,
@@ -18,25 +18,25 @@ export type Load = {
 };
 
 /** By then the threads that the start needed have ended. */
-const lookMs = 50_000;
-const restingShareMax = 0.06;
+const checkIntervalMs = 50_000;
+const idleCpuShareMax = 0.06;
 /** A larger heap, or a machine without a free core, would make the pause long enough to be noticed. */
 const heapBytesMax = 96 * 2 ** 20;
 const loopDelayMsMax = 100;
 
 export function collectAtFirstRest(load: () => Load, collect = collectAll): void {
   let before = load();
-  const looking = setInterval(() => {
+  const timer = setInterval(() => {
     const now = load();
-    const isResting = now.cpuMs - before.cpuMs <= restingShareMax * lookMs;
+    const isIdle = now.cpuMs - before.cpuMs <= idleCpuShareMax * checkIntervalMs;
     before = now;
-    if (now.heapBytes > heapBytesMax) clearInterval(looking);
-    else if (isResting && (now.loopDelayMs ?? 0) <= loopDelayMsMax) {
-      clearInterval(looking);
+    if (now.heapBytes > heapBytesMax) clearInterval(timer);
+    else if (isIdle && (now.loopDelayMs ?? 0) <= loopDelayMsMax) {
+      clearInterval(timer);
       // Without it the node only stays as large as it is.
       collect().catch(() => undefined);
     }
-  }, lookMs).unref();
+  }, checkIntervalMs).unref();
 }
 
 export function loadOfProcess(loopDelayMs: number | null): Load {
@@ -52,6 +52,6 @@ async function collectAll(): Promise<void> {
   const session = new Session();
   session.connect();
   await session.post("HeapProfiler.collectGarbage");
-  // V8 is still inside the session when the answer comes.
+  // V8 is still inside the session when the response arrives.
   setImmediate(() => session.disconnect());
 }

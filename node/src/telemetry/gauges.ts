@@ -4,24 +4,24 @@ import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
 import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import { attestedCounts } from "../runtime/report/memberReport.ts";
-import { findDiskProblem, hasLeader, healthOf, statusOf } from "../runtime/report/report.ts";
+import { findDiskProblem, getHealth, getNodeStatus, hasLeader } from "../runtime/report/report.ts";
 import type { NodeStatus } from "../runtime/service.ts";
-import { clusterVersionIn } from "../stateMachine/clusterVersion.ts";
-import { alarmedIn } from "../stateMachine/etcd/alarms.ts";
+import { readClusterVersion } from "../stateMachine/clusterVersion.ts";
+import { readAlarmedMembers } from "../stateMachine/etcd/alarms.ts";
 import type { Metrics } from "./metrics.ts";
 
 /** The number of calls of one kind in progress, and the maximum. */
-type Room = { underWay(): number; allowed(): number };
+type CallCapacity = { underWay(): number; allowed(): number };
 export type Calls = {
-  readonly writes: Room;
-  readonly reads: Room;
+  readonly writes: CallCapacity;
+  readonly reads: CallCapacity;
   readonly watching: () => { readonly calls: number; readonly watches: number };
 };
 
-export function watchNode(metrics: Metrics, nodeState: NodeState, calls: Calls): void {
+export function registerNodeGauges(metrics: Metrics, nodeState: NodeState, calls: Calls): void {
   const { gauge } = metrics;
   const now = () => performance.now();
-  const status = (): NodeStatus => statusOf(nodeState, now());
+  const status = (): NodeStatus => getNodeStatus(nodeState, now());
   gauge("etcd_server_has_leader", () => (hasLeader(nodeState, now()) ? 1 : 0));
   gauge("etcd_server_is_leader", () => (status().role === "leader" ? 1 : 0));
   gauge("etcd_server_is_learner", () => (status().role === "pending" ? 1 : 0));
@@ -30,7 +30,7 @@ export function watchNode(metrics: Metrics, nodeState: NodeState, calls: Calls):
   gauge("etcd_server_proposals_pending", () => nodeState.member?.calls.pending() ?? 0);
   gauge("term", () => status().term);
   gauge("mandate", () => status().mandate);
-  gauge("healthy", () => (healthOf(nodeState, now()).ok ? 1 : 0));
+  gauge("healthy", () => (getHealth(nodeState, now()).ok ? 1 : 0));
   gauge("disk_healthy", () => (findDiskProblem(nodeState) === null ? 1 : 0));
   gauge("blocking_damaged_disks", () => {
     const replica = nodeState.member?.runner.replica();
@@ -52,16 +52,18 @@ export function watchNode(metrics: Metrics, nodeState: NodeState, calls: Calls):
   });
   gauge("wallet_balance_coins", () => nodeState.chain?.funds.balance() ?? null);
   gauge("wallet_leader_changes", () => nodeState.chain?.funds.leaderChanges() ?? null);
-  watchStore(metrics, nodeState);
-  watchCalls(metrics, nodeState, calls);
+  registerStoreGauges(metrics, nodeState);
+  registerCallGauges(metrics, nodeState, calls);
 }
 
-function watchStore({ gauge }: Metrics, nodeState: NodeState): void {
+function registerStoreGauges({ gauge }: Metrics, nodeState: NodeState): void {
   const size = () => nodeState.member?.replicated.size() ?? null;
   gauge(
     "raised_alarms",
     () =>
-      nodeState.member?.replicated.read((_store, _at, lookup) => alarmedIn(lookup).length) ?? null,
+      nodeState.member?.replicated.read(
+        (_store, _at, lookup) => readAlarmedMembers(lookup).length,
+      ) ?? null,
   );
   gauge("etcd_server_quota_backend_bytes", () => size()?.quotaBytes ?? null);
   gauge("etcd_mvcc_db_total_size_in_bytes", () => size()?.all ?? null);
@@ -71,14 +73,14 @@ function watchStore({ gauge }: Metrics, nodeState: NodeState): void {
   gauge("store_memory_quota_bytes", () => size()?.memory.quotaBytes ?? null);
   gauge("store_disk_bytes", () => size()?.disk.held ?? null);
   gauge("store_disk_quota_bytes", () => size()?.disk.quotaBytes ?? null);
-  gauge("version", () => nodeState.member?.replicated.read(clusterVersionIn) ?? null);
+  gauge("version", () => nodeState.member?.replicated.read(readClusterVersion) ?? null);
   gauge("store_full", () => (nodeState.member === null ? null : Number(size()?.isFull)));
   gauge("store_files_bytes", () => nodeState.member?.files.usage().bytes ?? null);
   gauge("values_unavailable", () => nodeState.member?.files.usage().unavailableValues ?? null);
   gauge("etcd_debugging_mvcc_keys_total", () => size()?.keyCount ?? null);
 }
 
-function watchCalls(
+function registerCallGauges(
   { gauge }: Metrics,
   nodeState: NodeState,
   { writes, reads, watching }: Calls,

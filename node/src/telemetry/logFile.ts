@@ -6,7 +6,7 @@
  */
 import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { reasonOf } from "../errors.ts";
+import { getErrorMessage } from "../errors.ts";
 
 const fileBytesMax = 10 * 1_024 * 1_024;
 
@@ -15,14 +15,14 @@ const fileBytesMax = 10 * 1_024 * 1_024;
  *
  * @returns a function that appends a line. It returns a warning for the first of the lines that it loses in a row.
  */
-export function logFileIn(folder: string, bytesMax = fileBytesMax) {
+export function createLogFileWriter(folder: string, bytesMax = fileBytesMax) {
   const file = join(folder, "node.log");
   let isFailing = false;
 
   return (line: string): string | null => {
     try {
       const bytes = statSync(file, { throwIfNoEntry: false })?.size;
-      if (bytes === undefined) makeFolderNow(resolve(folder));
+      if (bytes === undefined) makeFolderSync(resolve(folder));
       else if (bytes + Buffer.byteLength(line) > bytesMax) {
         renameSync(file, join(folder, "node.previous.log"));
       }
@@ -32,14 +32,14 @@ export function logFileIn(folder: string, bytesMax = fileBytesMax) {
     } catch (error) {
       if (isFailing) return null;
       isFailing = true;
-      return `LOG_DIR: expected a directory that this user can write; until then the log goes to standard output alone: ${reasonOf(error)}`;
+      return `LOG_DIR: expected a directory that this user can write; until then the log goes to standard output alone: ${getErrorMessage(error)}`;
     }
   };
 }
 
 /** Folder by folder, for the reason that `makeFolder` gives. */
-function makeFolderNow(folder: string): void {
+function makeFolderSync(folder: string): void {
   if (existsSync(folder)) return;
-  makeFolderNow(dirname(folder));
+  makeFolderSync(dirname(folder));
   mkdirSync(folder, 0o700);
 }

@@ -11,7 +11,7 @@ export type LoggerOptions = {
   readonly copy?: ((line: string) => string | null) | undefined;
 };
 
-const tryAgainMs = 500;
+const retryMs = 500;
 
 /** These must never be logged. If one is logged by mistake, it is redacted here. */
 const secretFields = ["privateKey", "secret", "seed", "authorization", "quote", "signature"];
@@ -34,7 +34,7 @@ export function createLogger({ level, destination, copy }: LoggerOptions): Log {
     const warning = copy?.(line) ?? null;
     if (warning !== null) pino(options, output).warn({}, warning);
   }
-  return logOver(pino(options, { write }));
+  return wrapLogger(pino(options, { write }));
 }
 
 /** The output may be full for a while. Lines are lost then, but the node goes on. */
@@ -53,7 +53,7 @@ function standardOutput(): DestinationStream {
   return {
     write(line) {
       if (failedMs !== null) {
-        if (performance.now() - failedMs < tryAgainMs) return;
+        if (performance.now() - failedMs < retryMs) return;
         // The failed output keeps its lines for ever, and accepts no more.
         output = openOutput();
         failedMs = null;
@@ -63,13 +63,13 @@ function standardOutput(): DestinationStream {
   };
 }
 
-function logOver(logger: Logger): Log {
+function wrapLogger(logger: Logger): Log {
   return {
-    debug: (fields, sentence) => logger.debug(fields, sentence),
-    info: (fields, sentence) => logger.info(fields, sentence),
-    warn: (fields, sentence) => logger.warn(fields, sentence),
-    error: (fields, sentence) => logger.error(fields, sentence),
-    child: (fields) => logOver(logger.child(fields)),
+    debug: (fields, message) => logger.debug(fields, message),
+    info: (fields, message) => logger.info(fields, message),
+    warn: (fields, message) => logger.warn(fields, message),
+    error: (fields, message) => logger.error(fields, message),
+    child: (fields) => wrapLogger(logger.child(fields)),
   };
 }
 

@@ -4,8 +4,8 @@ import type { Log } from "../runtime/ports.ts";
 /** The functions return undefined for what is not known yet, and for a text that is not a member's wallet. */
 export type MemberDirectory = {
   ownWallet(): string | undefined;
-  nameOf(wallet: string): string | undefined;
-  slotOf(wallet: string): number | undefined;
+  findName(wallet: string): string | undefined;
+  findSlot(wallet: string): number | undefined;
 };
 
 /**
@@ -14,10 +14,10 @@ export type MemberDirectory = {
  *
  * @param isDebug false: debug lines are dropped before any work is done for them
  */
-export function withMembers(log: Log, directory: MemberDirectory, isDebug = true): Log {
-  const { ownWallet, nameOf, slotOf } = directory;
+export function withMemberNames(log: Log, directory: MemberDirectory, isDebug = true): Log {
+  const { ownWallet, findName: nameOf, findSlot: slotOf } = directory;
 
-  function named(fields: object): object {
+  function addNames(fields: object): object {
     const added = Object.entries(fields).flatMap(([field, value]) => {
       if (typeof value !== "string") return [];
       const both = [
@@ -31,10 +31,10 @@ export function withMembers(log: Log, directory: MemberDirectory, isDebug = true
   }
 
   return {
-    debug: isDebug ? (fields, sentence) => log.debug(named(fields), sentence) : () => undefined,
-    info: (fields, sentence) => log.info(named(fields), sentence),
-    warn: (fields, sentence) => log.warn(named(fields), sentence),
-    error: (fields, sentence) => log.error(named(fields), sentence),
-    child: (fields) => withMembers(log.child(fields), directory, isDebug),
+    debug: isDebug ? (fields, message) => log.debug(addNames(fields), message) : () => undefined,
+    info: (fields, message) => log.info(addNames(fields), message),
+    warn: (fields, message) => log.warn(addNames(fields), message),
+    error: (fields, message) => log.error(addNames(fields), message),
+    child: (fields) => withMemberNames(log.child(fields), directory, isDebug),
   };
 }

@@ -22,17 +22,17 @@ import { isIP } from "node:net";
  * @param host the host in this node's URL, for clients that compare names; null if none do
  * @returns PEM
  */
-export function certify(
+export function createSelfSignedCertificate(
   keys: { readonly publicKey: KeyObject; readonly privateKey: KeyObject },
   host: string | null = null,
 ): string {
   const subjectKey = keys.publicKey.export({ type: "spki", format: "der" });
   const digest = hash("sha256", subjectKey, "buffer").subarray(0, serialBytes);
-  const name = nameOf([commonName, `dstack-cluster boot ${digest.toString("hex")}`]);
+  const name = encodeName([commonName, `dstack-cluster boot ${digest.toString("hex")}`]);
   const extensions = host === null ? [] : [alternativeName(host)];
   // Browsers refuse a second certificate with the same issuer and serial number.
-  const about = { serial: digest, issuer: name, subject: name, ends: never };
-  return signed({ ...about, subjectKey, extensions }, keys.privateKey);
+  const fields = { serial: digest, issuer: name, subject: name, ends: noExpiry };
+  return signCertificate({ ...fields, subjectKey, extensions }, keys.privateKey);
 }
 
 /** The issuer of client certificates. By this name alone, clients know which certificate to show. */
@@ -51,17 +51,17 @@ export function certifyClient(
   { publicKey, endsAt }: { readonly publicKey: KeyObject; readonly endsAt: Date },
 ): string {
   const time = endsAt.toISOString().replace(/^..|[-:T]|\.\d+/g, "");
-  const about = {
+  const fields = {
     serial: randomBytes(serialBytes),
-    issuer: nameOf([commonName, clientAuthorityName]),
-    subject: nameOf([organizationalUnit, unit], [commonName, name]),
+    issuer: encodeName([commonName, clientAuthorityName]),
+    subject: encodeName([organizationalUnit, unit], [commonName, name]),
     ends: der(0x17, Buffer.from(time)),
   };
   const subjectKey = publicKey.export({ type: "spki", format: "der" });
   // Without this key id, OpenSSL would try the key of `certifyClientAuthority`, and end the connection.
-  const issuerKey = der(0x30, der(0x80, keyIdOf(createPublicKey(authority))));
+  const issuerKey = der(0x30, der(0x80, computeKeyId(createPublicKey(authority))));
   const extensions = [extension(authorityKeyId, issuerKey)];
-  return signed({ ...about, subjectKey, extensions }, authority);
+  return signCertificate({ ...fields, subjectKey, extensions }, authority);
 }
 
 /**
@@ -70,14 +70,14 @@ export function certifyClient(
  */
 export function certifyClientAuthority(): string {
   const { publicKey, privateKey } = generateKeyPairSync("ed25519");
-  const name = nameOf([commonName, clientAuthorityName]);
+  const name = encodeName([commonName, clientAuthorityName]);
   const subjectKey = publicKey.export({ type: "spki", format: "der" });
-  const about = { serial: randomBytes(serialBytes), issuer: name, subject: name, ends: never };
-  const extensions = [extension(subjectKeyId, der(0x04, keyIdOf(publicKey)))];
-  return signed({ ...about, subjectKey, extensions }, privateKey);
+  const fields = { serial: randomBytes(serialBytes), issuer: name, subject: name, ends: noExpiry };
+  const extensions = [extension(subjectKeyId, der(0x04, computeKeyId(publicKey)))];
+  return signCertificate({ ...fields, subjectKey, extensions }, privateKey);
 }
 
-type Content = {
+type CertificateFields = {
   readonly serial: Uint8Array;
   readonly issuer: Uint8Array;
   readonly subject: Uint8Array;
@@ -86,13 +86,13 @@ type Content = {
   readonly extensions: readonly Uint8Array[];
 };
 
-function signed(content: Content, key: KeyObject): string {
+function signCertificate(content: CertificateFields, key: KeyObject): string {
   const { serial, issuer, subject, ends, subjectKey, extensions } = content;
   const isEd25519 = key.asymmetricKeyType === "ed25519";
   const algorithm = isEd25519 ? ed25519 : ecdsaWithSha256;
   // The leading 1 keeps the number positive.
   const number = der(0x02, Buffer.of(1), serial);
-  const validity = der(0x30, longAgo, ends);
+  const validity = der(0x30, unixEpoch, ends);
   const parts = [number, algorithm, issuer, validity, subject, subjectKey];
   const more = extensions.length === 0 ? [] : [der(0xa3, der(0x30, ...extensions))];
   const body = der(0x30, version3, ...parts, ...more);
@@ -105,15 +105,15 @@ const ed25519 = der(0x30, der(0x06, Buffer.from("2b6570", "hex")));
 const ecdsaWithSha256 = der(0x30, der(0x06, Buffer.from("2a8648ce3d040302", "hex")));
 const commonName = der(0x06, Buffer.from("550403", "hex"));
 const organizationalUnit = der(0x06, Buffer.from("55040b", "hex"));
-const longAgo = der(0x17, Buffer.from("700101000000Z"));
-const never = der(0x18, Buffer.from("99991231235959Z"));
+const unixEpoch = der(0x17, Buffer.from("700101000000Z"));
+const noExpiry = der(0x18, Buffer.from("99991231235959Z"));
 const serialBytes = 15;
 const subjectAlternativeName = der(0x06, Buffer.from("551d11", "hex"));
 const subjectKeyId = der(0x06, Buffer.from("551d0e", "hex"));
 const authorityKeyId = der(0x06, Buffer.from("551d23", "hex"));
 const keyIdBytes = 20;
 
-function nameOf(...parts: readonly (readonly [type: Buffer, text: string])[]): Buffer {
+function encodeName(...parts: readonly (readonly [type: Buffer, text: string])[]): Buffer {
   const sets = parts.map(([type, text]) =>
     der(0x31, der(0x30, type, der(0x0c, Buffer.from(text)))),
   );
@@ -130,7 +130,7 @@ function extension(type: Buffer, value: Buffer): Buffer {
   return der(0x30, type, der(0x04, value));
 }
 
-function keyIdOf(publicKey: KeyObject): Buffer {
+function computeKeyId(publicKey: KeyObject): Buffer {
   const key = publicKey.export({ type: "spki", format: "der" });
   return hash("sha256", key, "buffer").subarray(0, keyIdBytes);
 }

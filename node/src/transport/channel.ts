@@ -1,8 +1,7 @@
 /**
  * Frames over one TLS connection, from either end.
  *
- * The first frame is the hello. Until it is verified, the other side is a stranger, and a
- * stranger's limits apply to it.
+ * The first frame is the hello. Until it is verified, the other side is unauthenticated, and stricter limits apply to it.
  */
 import type { TLSSocket } from "node:tls";
 import { createFrameReader } from "./frame.ts";
@@ -33,7 +32,7 @@ export function openChannel(
 ): Channel {
   const { promise: first, resolve: resolveFirst } = Promise.withResolvers<Uint8Array | null>();
   const { promise: closed, resolve: resolveClosed } = Promise.withResolvers<void>();
-  let greeted = false;
+  let hasHello = false;
   let listener: ((body: Uint8Array) => Rejection | null) | null = null;
   let silentSweeps = 0;
 
@@ -42,8 +41,8 @@ export function openChannel(
   });
   const reader = createFrameReader(limits.helloBytesMax, (body) => {
     if (listener !== null) return listener(body);
-    if (greeted) return rejection("garbage", "a second frame before the first was answered");
-    greeted = true;
+    if (hasHello) return rejection("garbage", "a second frame before the first was answered");
+    hasHello = true;
     clearTimeout(helloTimer);
     resolveFirst(body);
     return null;

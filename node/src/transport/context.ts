@@ -7,7 +7,7 @@ import type { Rejections } from "./rejections.ts";
 import type { Traffic } from "./traffic.ts";
 
 /** Shared by both directions of the peer channel. */
-export type Context = {
+export type TransportContext = {
   readonly identity: BootIdentity;
   readonly limits: Limits;
   readonly handshake: Handshake;

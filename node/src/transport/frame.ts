@@ -68,10 +68,10 @@ export type FrameReader = {
  * is too long is refused before memory is allocated for it.
  */
 export function createFrameReader(
-  bytesMaxAtFirst: number,
+  initialBytesMax: number,
   onFrame: (body: Uint8Array) => Rejection | null,
 ): FrameReader {
-  let bytesMax = bytesMaxAtFirst;
+  let bytesMax = initialBytesMax;
   const prefix = Buffer.alloc(4);
   let prefixFilled = 0;
   /** The unfinished frame, and how much of it has arrived. */
@@ -126,7 +126,7 @@ export function createFrameReader(
 }
 
 /** A compact header is checked already, and one in JSON is not. */
-export type Parts = { readonly attachments: Attachments } & (
+export type FrameParts = { readonly attachments: Attachments } & (
   | { readonly isCompact: true; readonly header: CompactHeader }
   | { readonly isCompact: false; readonly header: unknown }
 );
@@ -139,12 +139,12 @@ export type Attachments = {
 };
 
 /** Splits a frame, without its length, into header and attachments. */
-export function readParts(body: Uint8Array): Parts | Rejection {
+export function splitFrame(body: Uint8Array): FrameParts | Rejection {
   const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
   if (bytes.length < 2) return rejection("garbage", "a frame shorter than its header length");
   const headerEnd = 2 + bytes.readUInt16BE(0);
   if (headerEnd > bytes.length) return rejection("garbage", "a header longer than its frame");
-  const attachments = attachmentsFrom(bytes, headerEnd);
+  const attachments = createAttachmentReader(bytes, headerEnd);
   const compact = readCompactHeader(bytes, 2, headerEnd);
   if (compact !== null) return { isCompact: true, header: compact, attachments };
   try {
@@ -155,7 +155,7 @@ export function readParts(body: Uint8Array): Parts | Rejection {
   }
 }
 
-function attachmentsFrom(bytes: Buffer, start: number): Attachments {
+function createAttachmentReader(bytes: Buffer, start: number): Attachments {
   let at = start;
   return {
     next: () => {

@@ -1,10 +1,10 @@
 /**
- * Decides who may speak: checks the other side's hello, and sends this boot's own.
+ * Authenticates peers: checks the other side's hello, and sends this boot's own.
  *
  * **Safety assumes** that TLS proved who holds the certificate's key, and that `verify` throws for every proof that
  * does not hold for its boot key. Then each message that passes carries the name of an attested boot, and no other
  * process can have sent it.
- * **Liveness assumes** that `prove` and `verify` answer in time; the dialling side tries again.
+ * **Liveness assumes** that `prove` and `verify` return in time; the dialling side tries again.
  */
 import type { Boot, BootKey, Digest, MemberId } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
@@ -17,11 +17,11 @@ export type Handshake = {
   /** This boot's hello, ready to be sent. Rejects if there is no proof to be had. */
   hello(): Promise<Uint8Array>;
   /** The other side closed the channel after this boot's hello. The next hello gets a new proof. */
-  turnedAway(): void;
+  onHelloRejected(): void;
   /**
    * @param body the first frame of a channel
    * @param key the key that the other side proved to hold in the TLS handshake
-   * @param dialled the member that should answer there; `null` for an incoming connection
+   * @param dialled the member that is expected there; `null` for an incoming connection
    */
   admit(body: Uint8Array, key: BootKey, dialled: MemberId | null): Promise<Boot | Rejection>;
 };
@@ -49,7 +49,7 @@ export function createHandshake(options: {
     const { proof } = hello;
     const refusal =
       rejectHello(hello, { cluster, key, dialled, isListed }) ??
-      (await refusalOf(options.verify(proof), options.verifyMs));
+      (await awaitVerification(options.verify(proof), options.verifyMs));
     // The roster may have changed during the verification.
     if (!isListed(proof.wallet)) return refusal ?? notListed(proof.wallet);
     if (refusal !== null) return { ...refusal, named: proof.wallet };
@@ -69,7 +69,7 @@ export function createHandshake(options: {
   const turnedAway = () => {
     wasRefused = true;
   };
-  return { hello, turnedAway, admit };
+  return { hello, onHelloRejected: turnedAway, admit };
 }
 
 /** The cheap checks, done before the proof is verified. */
@@ -101,18 +101,18 @@ const notListed = (wallet: MemberId): Rejection =>
   rejection("not-a-member", `${wallet} is not another member of the present roster`);
 
 /** Resolves with `null`, or why the proof was refused. `verify` caches its results itself. */
-async function refusalOf(
+async function awaitVerification(
   verifying: Promise<unknown>,
   timeoutMs: number,
 ): Promise<Rejection | null> {
-  const { promise: late, resolve } = Promise.withResolvers<Rejection>();
+  const { promise: timeout, resolve } = Promise.withResolvers<Rejection>();
   const detail = `not verified within ${timeoutMs} ms`;
   const timer = setTimeout(() => resolve(rejection("proof", detail)), timeoutMs);
-  const refused = verifying.then(() => null, describe);
-  return await Promise.race([refused, late]).finally(() => clearTimeout(timer));
+  const refused = verifying.then(() => null, toProofRejection);
+  return await Promise.race([refused, timeout]).finally(() => clearTimeout(timer));
 }
 
-function describe(error: unknown): Rejection {
+function toProofRejection(error: unknown): Rejection {
   const detail = error instanceof Error ? error.message : "the proof was not accepted";
   const fault: unknown = error instanceof ClusterError ? error.fault : null;
   return { ...rejection("proof", detail), fault };

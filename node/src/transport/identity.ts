@@ -1,6 +1,6 @@
 /**
  * The keys that a process creates at its start, holds in memory and never stores: the boot key,
- * with which it speaks to peers, and the TLS key, by which clients know it.
+ * which identifies it to peers, and the TLS key, by which clients know it.
  *
  * **Safety assumes** that the private keys never leave this process.
  *
@@ -16,7 +16,7 @@ import {
 } from "node:crypto";
 import { promisify } from "node:util";
 import { type BootKey, bootKey } from "../consensus/state/ids.ts";
-import { certify } from "./certificate.ts";
+import { createSelfSignedCertificate } from "./certificate.ts";
 
 export type BootIdentity = {
   readonly bootKey: BootKey;
@@ -29,7 +29,7 @@ export type BootIdentity = {
 export async function createBootIdentity(): Promise<BootIdentity> {
   const keys = await promisify(generateKeyPair)("ed25519");
   const { publicKey, privateKey } = keys;
-  return { bootKey: rawKey(publicKey), certificate: certify(keys), privateKey };
+  return { bootKey: rawKey(publicKey), certificate: createSelfSignedCertificate(keys), privateKey };
 }
 
 export type TlsIdentity = {
@@ -49,12 +49,12 @@ export async function createTlsIdentity(host: string): Promise<TlsIdentity> {
   const keys = await promisify(generateKeyPair)("ec", { namedCurve: "P-256" });
   const { publicKey, privateKey } = keys;
   const tlsKey = hash("sha256", publicKey.export({ type: "spki", format: "der" }));
-  return { tlsKey, certificate: certify(keys, host), privateKey };
+  return { tlsKey, certificate: createSelfSignedCertificate(keys, host), privateKey };
 }
 
 /**
  * TLS 1.3 with certificates on both ends. No authority signs them: the key is the identity, and
- * `Handshake` says whose it is. Sessions are never resumed, so every connection proves its key anew.
+ * `Handshake` says whose it is. Sessions are never resumed, so every connection proves its key again.
  */
 export function tlsOptions(identity: BootIdentity) {
   return {
@@ -69,7 +69,7 @@ export function tlsOptions(identity: BootIdentity) {
 }
 
 /** The key that a peer proved to hold in its TLS handshake; `null` unless it is an Ed25519 key. */
-export function keyOfCertificate(certificate: X509Certificate | undefined): BootKey | null {
+export function readCertificateKey(certificate: X509Certificate | undefined): BootKey | null {
   try {
     const key = certificate?.publicKey;
     return key?.asymmetricKeyType === "ed25519" ? rawKey(key) : null;

@@ -5,7 +5,7 @@ import type { Boot, BootKey } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
 import type { PeerRequest, PeerResponse } from "../runtime/ports.ts";
 import { decodeFrame, type Frame } from "./codec.ts";
-import { type Context, sweepsPerSilence } from "./context.ts";
+import { sweepsPerSilence, type TransportContext } from "./context.ts";
 import { createFrameReader } from "./frame.ts";
 import { faultSchema } from "./header.ts";
 import type { Limits } from "./limits.ts";
@@ -18,49 +18,51 @@ export type Inbound = {
   /** Adds that boot's second connection, for repeated heartbeats. It ends with the boot's channel. */
   acceptRepeater(key: BootKey, socket: TLSSocket): void;
   /** Ends the channels of all other boots. */
-  keepOnly(isWanted: (boot: Boot) => boolean): void;
+  keepOnly(shouldKeep: (boot: Boot) => boolean): void;
   sweep(): void;
   /** Closes all channels once their buffers are sent. */
   end(): Promise<void>;
 };
 
-type Guest = { readonly boot: Boot; readonly link: Link };
+type InboundChannel = { readonly boot: Boot; readonly link: Link };
 
-export function createInbound(context: Context): Inbound {
+export function createInbound(context: TransportContext): Inbound {
   const { limits, rejections, events } = context;
   /** In order of arrival. */
-  const guests = new Map<BootKey, Guest>();
+  const channels = new Map<BootKey, InboundChannel>();
   const repeaters = new Map<BootKey, TLSSocket>();
 
   function accept(boot: Boot, link: Link): void {
     // A boot dials only once: if it dials again, its former channel is dead.
-    guests.get(boot.bootKey)?.link.destroy();
-    guests.delete(boot.bootKey);
-    const siblings = [...guests.values()].filter((guest) => guest.boot.member === boot.member);
+    channels.get(boot.bootKey)?.link.destroy();
+    channels.delete(boot.bootKey);
+    const siblings = [...channels.values()].filter(
+      (inbound) => inbound.boot.member === boot.member,
+    );
     if (siblings.length >= limits.bootsPerMemberMax) siblings[0]?.link.destroy();
 
-    const guest = { boot, link };
-    guests.set(boot.bootKey, guest);
-    link.listen(createGuestListener(guest, context));
+    const inbound = { boot, link };
+    channels.set(boot.bootKey, inbound);
+    link.listen(createFrameHandler(inbound, context));
     void link.closed.then(() => {
-      if (guests.get(boot.bootKey) === guest) guests.delete(boot.bootKey);
+      if (channels.get(boot.bootKey) === inbound) channels.delete(boot.bootKey);
     });
   }
 
   function acceptRepeater(key: BootKey, socket: TLSSocket): void {
-    const guest = guests.get(key);
-    if (guest === undefined) {
+    const inbound = channels.get(key);
+    if (inbound === undefined) {
       socket.destroy();
       return;
     }
     repeaters.get(key)?.destroy();
     repeaters.set(key, socket);
-    void guest.link.closed.then(() => socket.destroy());
+    void inbound.link.closed.then(() => socket.destroy());
     socket.on("close", () => {
       if (repeaters.get(key) === socket) repeaters.delete(key);
     });
-    const { boot } = guest;
-    hearRepeated(
+    const { boot } = inbound;
+    receiveRepeatedHeartbeats(
       socket,
       context,
       (heartbeat) => events.message(boot, heartbeat),
@@ -69,7 +71,7 @@ export function createInbound(context: Context): Inbound {
   }
 
   function sweep(): void {
-    for (const { boot, link } of guests.values()) {
+    for (const { boot, link } of channels.values()) {
       // The dialling side sends a ping every sweep.
       if (link.countSilence() <= sweepsPerSilence) continue;
       const reason = `nothing heard for ${limits.silenceMs} ms`;
@@ -81,37 +83,37 @@ export function createInbound(context: Context): Inbound {
   return {
     accept,
     acceptRepeater,
-    keepOnly: (isWanted) => {
-      for (const { boot, link } of guests.values()) {
-        if (!isWanted(boot)) link.destroy();
+    keepOnly: (shouldKeep) => {
+      for (const { boot, link } of channels.values()) {
+        if (!shouldKeep(boot)) link.destroy();
       }
     },
     sweep,
     end: async () => {
-      await Promise.all([...guests.values()].map(({ link }) => link.end()));
+      await Promise.all([...channels.values()].map(({ link }) => link.end()));
     },
   };
 }
 
-function createGuestListener(
-  { boot, link }: Guest,
-  { events, limits, rejections }: Context,
+function createFrameHandler(
+  { boot, link }: InboundChannel,
+  { events, limits, rejections }: TransportContext,
 ): (frame: Frame) => Rejection | null {
-  let unanswered = 0;
+  let inFlight = 0;
 
-  async function answer(id: number, request: PeerRequest): Promise<void> {
-    if (unanswered >= limits.requestsMax) {
+  async function handleRequest(id: number, request: PeerRequest): Promise<void> {
+    if (inFlight >= limits.requestsMax) {
       respond(id, { kind: "failed", fault: { code: "overloaded", retryAfterMs: 1_000 } });
       return;
     }
-    unanswered += 1;
+    inFlight += 1;
     try {
       respond(id, await events.request(boot, request));
     } catch (error) {
-      respond(id, failed(error));
+      respond(id, toFailedResponse(error));
       rejections.failed("answering a peer", boot.member, String(error));
     } finally {
-      unanswered -= 1;
+      inFlight -= 1;
     }
   }
 
@@ -127,7 +129,7 @@ function createGuestListener(
         return null;
       case "request": {
         const refusal = refuseRequest(frame.request, limits);
-        if (refusal === null) void answer(frame.id, frame.request);
+        if (refusal === null) void handleRequest(frame.id, frame.request);
         return refusal;
       }
       case "ping":
@@ -153,7 +155,7 @@ function refuseRequest(request: PeerRequest, { commandBytesMax }: Limits): Rejec
 }
 
 /** Faults that clients know are passed on. For any other error the outcome is unknown. */
-function failed(error: unknown): PeerResponse {
+function toFailedResponse(error: unknown): PeerResponse {
   const known = faultSchema.safeParse(error instanceof ClusterError ? error.fault : null);
   return { kind: "failed", fault: known.success ? known.data : { code: "leader.lost" } };
 }
@@ -165,9 +167,9 @@ function failed(error: unknown): PeerResponse {
  * @param hear gets each heartbeat
  * @param reject gets the reason if the connection sent anything else, and was closed for it
  */
-function hearRepeated(
+function receiveRepeatedHeartbeats(
   socket: TLSSocket,
-  { limits, digest }: Pick<Context, "limits" | "digest">,
+  { limits, digest }: Pick<TransportContext, "limits" | "digest">,
   hear: (heartbeat: Message) => void,
   reject: (why: Rejection) => void,
 ): void {

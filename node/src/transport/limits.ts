@@ -1,6 +1,6 @@
 import { commandBytesMax, entryBytesMax } from "../stateMachine/limits.ts";
 
-/** Bounds on what peers and strangers may cost. Tests can override each of them. */
+/** Bounds on what peers and strangers (connections that are not verified yet) may cost. Tests can override each of them. */
 export type Limits = {
   /**
    * Largest frame between verified peers: the largest entry, with room. Usual writes and chunks of a snapshot are far
@@ -33,7 +33,7 @@ export type Limits = {
   /** The total time of repeating in a minute. Stalls of at most `freeStallMs` depose no leader, and do not count. */
   readonly repeatMsPerMinute: number;
   readonly freeStallMs: number;
-  /** Unanswered requests of one channel, in each direction. */
+  /** Requests in flight of one channel, in each direction. */
   readonly requestsMax: number;
   readonly redialMsMin: number;
   readonly redialMsMax: number;

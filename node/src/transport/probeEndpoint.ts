@@ -3,7 +3,7 @@ import { request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import type { ProbeEndpoint } from "../runtime/endpointMonitor.ts";
 import type { MemberRecord } from "../runtime/ports.ts";
-import { targetOf } from "./dialler.ts";
+import { parseTarget } from "./dialler.ts";
 
 const requestId = "endpoint-probe";
 
@@ -47,7 +47,7 @@ export function findProbeUrl(
 ): URL | null {
   const url = URL.parse("/health", endpoint);
   if (url === null || (url.protocol !== "http:" && url.protocol !== "https:")) return null;
-  const peerHost = targetOf(peerEndpoint)?.host;
+  const peerHost = parseTarget(peerEndpoint)?.host;
   if (peerHost === undefined || isLoopback(peerHost) || !isLoopback(url.hostname)) return url;
   const host = peerHost.includes(":") ? `[${peerHost}]` : peerHost;
   return URL.parse(`${url.protocol}//${host}:${ownPort}/health`);

@@ -13,11 +13,14 @@ export type Rejections = {
   reject(address: string, rejection: Rejection): void;
   /** For something that is retried again and again, such as a dial. @param member the other side's wallet, if known */
   failed(what: string, address: string, reason: string, member?: string): void;
-  /** Which version a member of another release said lately; null if none did. Anybody may have said it. */
+  /**
+   * The protocol version that a peer of another release announced recently; null if none did. The claim is not
+   * authenticated.
+   */
   otherVersion(): string | null;
 };
 
-type Kind = { quietUntilMs: number; quietMs: number; suppressed: number };
+type LogThrottle = { quietUntilMs: number; quietMs: number; suppressed: number };
 
 const kindsMax = 256;
 /** Members dial again at least this often. */
@@ -26,7 +29,7 @@ const quietMsMin = 1_000;
 const quietMsMax = 300_000;
 
 export function createRejections(log: Log, count: Count, nowMs: () => number): Rejections {
-  const kinds = new Map<string, Kind>();
+  const kinds = new Map<string, LogThrottle>();
   let otherVersion: { readonly detail: string; readonly atMs: number } | null = null;
 
   /** How many were suppressed since the last line, or `null` if this one is suppressed too. */
@@ -59,10 +62,10 @@ export function createRejections(log: Log, count: Count, nowMs: () => number): R
     reject: (address, { reason, detail, fault }) => {
       count("peer_rejected_total", { reason });
       if (reason === "protocol-version") otherVersion = { detail, atMs: nowMs() };
-      const suppressed = mayLog(`${reason} ${wrongOf(fault)} ${address}`);
+      const suppressed = mayLog(`${reason} ${describeFailedCheck(fault)} ${address}`);
       if (suppressed === null) return;
-      const about = fault == null ? {} : { fault };
-      log.warn({ address, reason, detail, ...about, suppressed }, "peer rejected");
+      const faultFields = fault == null ? {} : { fault };
+      log.warn({ address, reason, detail, ...faultFields, suppressed }, "peer rejected");
     },
     failed: (what, address, reason, member) => {
       const suppressed = mayLog(`${what} ${address}`);
@@ -77,7 +80,7 @@ export function createRejections(log: Log, count: Count, nowMs: () => number): R
 }
 
 /** The failed check of a proof, so that behind one gateway one attack does not hide another. */
-function wrongOf(fault: unknown): string {
+function describeFailedCheck(fault: unknown): string {
   const { code = "", check = "" } = (fault ?? {}) as { code?: unknown; check?: unknown };
   return `${code} ${check}`;
 }

@@ -14,7 +14,7 @@ import type { Message } from "../consensus/message.ts";
 import type { Boot, BootKey } from "../consensus/state/ids.ts";
 import type { Count, Log } from "../runtime/ports.ts";
 import { encodeFrame } from "./codec.ts";
-import { type Target, targetOf } from "./dialler.ts";
+import { parseTarget, type Target } from "./dialler.ts";
 import { type BootIdentity, tlsOptions } from "./identity.ts";
 import type { Limits } from "./limits.ts";
 import { createRepeatBudget } from "./repeatBudget.ts";
@@ -24,7 +24,7 @@ export const heartbeatProtocol = "dstack-cluster-heartbeat";
 
 export type Repeater = {
   /** Notes the last message to this boot, from which its heartbeat is made. */
-  note(to: Boot, peerEndpoint: string, message: Message): void;
+  record(to: Boot, peerEndpoint: string, message: Message): void;
   /** Call it on each turn of the main thread. @param leads whether heartbeats are repeated if the next turn is late */
   cameRound(leads: boolean): void;
   close(): Promise<void>;
@@ -33,7 +33,7 @@ export type Repeater = {
 type Heartbeat = { readonly key: BootKey; readonly target: Target; readonly frame: Uint8Array };
 /** The main thread's message on each turn. */
 type Turn = { readonly heartbeats: readonly Heartbeat[]; readonly allowedMs: number };
-type Noted = {
+type LastAppend = {
   readonly peerEndpoint: string;
   readonly message: Extract<Message, { readonly kind: "append" }>;
   readonly atMs: number;
@@ -50,7 +50,7 @@ export function createRepeater({
   readonly log: Log;
   readonly count: Count;
 }): Repeater {
-  const noted = new Map<BootKey, Noted>();
+  const lastAppends = new Map<BootKey, LastAppend>();
   let thread: Worker | null = null;
   const budget = createRepeatBudget(limits);
   /** When the main thread last had a turn; null if it did not lead then. */
@@ -78,9 +78,9 @@ export function createRepeater({
   function heartbeats(): readonly Heartbeat[] {
     // Boots that were sent nothing for longer are dropped.
     const sinceMs = performance.now() - limits.repeatMsMax;
-    for (const [key, { atMs }] of noted) if (atMs < sinceMs) noted.delete(key);
-    return [...noted].flatMap(([key, { peerEndpoint, message }]) => {
-      const target = targetOf(peerEndpoint);
+    for (const [key, { atMs }] of lastAppends) if (atMs < sinceMs) lastAppends.delete(key);
+    return [...lastAppends].flatMap(([key, { peerEndpoint, message }]) => {
+      const target = parseTarget(peerEndpoint);
       const heartbeat = { ...message, entries: [] };
       // A copy: with a view, the other thread would get the whole pool of buffers behind it each time.
       const frame = new Uint8Array(encodeFrame({ kind: "message", message: heartbeat }));
@@ -89,16 +89,16 @@ export function createRepeater({
   }
 
   return {
-    note(to, peerEndpoint, message) {
+    record(to, peerEndpoint, message) {
       if (message.kind !== "append") return;
-      noted.set(to.bootKey, { peerEndpoint, message, atMs: performance.now() });
+      lastAppends.set(to.bootKey, { peerEndpoint, message, atMs: performance.now() });
     },
     cameRound(leads) {
       if (!leads && ledMs === null) return;
       const nowMs = performance.now();
       const allowedMs = budget.onTurn(nowMs, nowMs - (ledMs ?? nowMs));
       ledMs = leads ? nowMs : null;
-      if (!leads) noted.clear();
+      if (!leads) lastAppends.clear();
       const next = heartbeats();
       if (next.length > 0) thread ??= start();
       thread?.postMessage({ heartbeats: next, allowedMs } satisfies Turn);
@@ -126,7 +126,7 @@ function repeat(): void {
   const links = new Map<string, Link>();
   const notBeforeMs = new Map<string, number>();
   let heartbeats: readonly Heartbeat[] = [];
-  let cameRoundMs = 0;
+  let lastTurnMs = 0;
   let allowedMs = 0;
   let sent = 0;
 
@@ -149,30 +149,30 @@ function repeat(): void {
     socket.resume();
   }
 
-  const late = setTimeout(say, lateMs);
-  function say(): void {
-    if (heartbeats.length === 0 || performance.now() - cameRoundMs > allowedMs) return;
+  const lateTimer = setTimeout(resendHeartbeats, lateMs);
+  function resendHeartbeats(): void {
+    if (heartbeats.length === 0 || performance.now() - lastTurnMs > allowedMs) return;
     for (const { key, frame } of heartbeats) {
       const link = links.get(key);
       if (link?.isOpen !== true || link.socket.writableLength > unsentBytesMax) continue;
       link.socket.write(frame);
       sent += 1;
     }
-    again = setTimeout(say, repeatMs);
+    repeatTimer = setTimeout(resendHeartbeats, repeatMs);
   }
-  let again: NodeJS.Timeout | undefined;
+  let repeatTimer: NodeJS.Timeout | undefined;
 
   parentPort?.on("message", (turn: Turn) => {
-    clearTimeout(again);
+    clearTimeout(repeatTimer);
     if (sent > 0) {
-      parentPort.postMessage({ ms: Math.round(performance.now() - cameRoundMs), heartbeats: sent });
+      parentPort.postMessage({ ms: Math.round(performance.now() - lastTurnMs), heartbeats: sent });
     }
     sent = 0;
-    cameRoundMs = performance.now();
+    lastTurnMs = performance.now();
     ({ heartbeats, allowedMs } = turn);
     const keys = new Set(heartbeats.map(({ key }) => String(key)));
     for (const [key, { socket }] of links) if (!keys.has(key)) socket.destroy();
     for (const each of heartbeats) open(each);
-    late.refresh();
+    lateTimer.refresh();
   });
 }

@@ -16,21 +16,21 @@ export type AdapterOptions = Where &
   };
 
 const notes = `
-It listens on 127.0.0.1 alone, and every program of this machine may use its key there. Web pages may not, unless
---origin names them. One adapter is one address, so each creator, worker or device needs its own.
+It listens only on 127.0.0.1, where every local program can use its key. Web pages cannot, unless --origin allows
+them. An adapter signs as one address, so each creator, worker or device needs its own.
 
 It signs: registering a worker or device, heartbeats, posting, assigning, completing and cancelling a job, and changing
-its status. Fields that the cluster has no place for come back under "ignored". Reads are passed on. Answers get the
-client's names of fields.
+its status. Unsupported fields are returned under "ignored". Reads are forwarded. Responses use the client's
+field names.
 
-A job with a reward is funded on the chain. Rewards and their gas count against --budget, which begins anew with each
+A job with a reward is funded on the chain. Rewards and their gas count against --budget, which resets at each
 start; the gas of the last job may exceed it. \`job settle\` refunds a job that was cancelled or has expired.
 
-A post with the chain_job_id or Idempotency-Key of one since the start is not paid again. Any other repeat is.
-Ctrl-C waits for posts that are paid. If a kill leaves one without its description, the next start names it.
+A post that repeats a chain_job_id or Idempotency-Key seen since the start is not paid again. Other duplicates are.
+Ctrl-C waits for funded posts to finish. If a kill leaves a funded job without a description, the next start reports it.
 
-A worker is present while it asks for available jobs with its ?worker_address. The adapter renews its claims until their
-deadlines, even if the client has ended, and settles its earnings. A worker's own quality_score does not count: the job
+A worker is online while it polls for available jobs with its ?worker_address. The adapter renews its claims until their
+deadlines, even if the client has exited, and settles its earnings. A worker's own quality_score is ignored: the job
 is paid after an hour, or once its creator completes it too.
 `;
 
@@ -38,43 +38,47 @@ export function command(): Command {
   const adapter = newCommand({
     name: "adapter",
     description:
-      "A local server for an unchanged client of an earlier system: translates its calls, and signs them with a key.",
+      "Runs a local server for unmodified legacy clients. It translates their requests and signs them with a key.",
     notes,
     examples: [
       ["adapter --key worker.key", "for a worker that calls http://localhost:8000"],
-      ["adapter --image …@sha256:… --budget 2", "posts jobs for up to two ether in all"],
+      ["adapter --image …@sha256:… --budget 2", "spends at most two ether on jobs"],
       ["adapter --origin http://localhost:3000", "for a frontend"],
     ],
-    ends: ["it was stopped", "it could not begin"],
+    ends: ["stopped", "failed to start"],
   });
   return withCluster(adapter)
-    .option("--key <file>", "the owner's private key; created if there is none", "adapter.key")
-    .option("--port <port>", "where to listen", (text) => wholeNumber(text, 1, 65_535), 8_000)
-    .option("--budget <coins>", "the most that it spends on jobs (default: nothing)", wei)
-    .option("--image <name@sha256:…>", "that its jobs run; a worker sees only such jobs", image)
+    .option("--key <file>", "the owner's private key; created if missing", "adapter.key")
+    .option("--port <port>", "the port to listen on", (text) => wholeNumber(text, 1, 65_535), 8_000)
+    .option("--budget <coins>", "the maximum to spend on jobs (default: 0)", wei)
+    .option(
+      "--image <name@sha256:…>",
+      "the image that jobs run; a worker sees only jobs with this image",
+      parseImage,
+    )
     .addOption(
-      new Option("--module <cid>", "or a module of WebAssembly that the members keep")
-        .argParser(moduleCid)
+      new Option("--module <cid>", "instead of --image: a WebAssembly module stored in the cluster")
+        .argParser(parseModuleCid)
         .conflicts("image"),
     )
     .addOption(
-      new Option("--origin <url>", "whose web pages may use the key; repeatable")
-        .argParser(origins)
+      new Option("--origin <url>", "an origin whose web pages may use the key; repeatable")
+        .argParser(collectOrigins)
         .default([], "none"),
     );
 }
 
-function image(text: string): string {
+function parseImage(text: string): string {
   if (description.shape.image.safeParse(text).success) return text;
   throw new InvalidArgumentError("Expected an image by digest, name@sha256:….");
 }
 
-function moduleCid(text: string): string {
+function parseModuleCid(text: string): string {
   if (cid.safeParse(text).success) return text;
-  throw new InvalidArgumentError("Expected a CID, as POST /api/v1/content answers it.");
+  throw new InvalidArgumentError("Expected a CID, as returned by POST /api/v1/content.");
 }
 
-function origins(text: string, before: readonly string[]): readonly string[] {
+function collectOrigins(text: string, before: readonly string[]): readonly string[] {
   if (/^https?:/.test(text) && URL.parse(text)?.origin === text) return [...before, text];
   throw new InvalidArgumentError("Expected an origin such as http://localhost:3000.");
 }

@@ -1,4 +1,4 @@
-/** `adapter`: serves an unchanged client of an earlier system, with its owner's key. */
+/** `adapter`: serves an unmodified legacy client, and signs with its owner's key. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
@@ -46,7 +46,7 @@ export async function openAdapter(options: AdapterOptions, say: (sentence: strin
     async close(): Promise<void> {
       stopping.abort();
       await payments.finish();
-      // Their answers go out before the connections are closed.
+      // Let their responses go out before the connections are closed.
       await nextTurn();
       ending.abort();
       await settling;

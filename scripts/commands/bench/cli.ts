@@ -12,16 +12,16 @@ export type BenchOptions = {
   readonly loads: readonly Workload[];
   readonly connections: readonly number[];
   readonly failovers: number;
-  /** Clients speak TLS with the nodes. */
+  /** Clients connect to the nodes over TLS. */
   readonly tls: boolean;
   /** Permissions are enabled, and clients send a token. */
   readonly token: boolean;
   readonly vsEtcd: boolean;
-  /** Offers the cluster this many times its capacity, instead of all else; null: not at all. */
+  /** Runs only the overload test, at this multiple of the cluster's capacity; null: disabled. */
   readonly overload: number | null;
-  /** Loses the leader this often in each way, instead of all else; null: not at all. */
+  /** Runs only the recovery test, with this many leader failures of each kind; null: disabled. */
   readonly recovery: number | null;
-  /** Measures these parts with a large store, instead of all else; null: not at all. */
+  /** Runs only these large-store tests; null: disabled. */
   readonly scale: readonly Part[] | null;
   /** The factor for all sizes of `scale`. */
   readonly size: number;
@@ -43,15 +43,15 @@ export function command(): Command {
   const bench = newCommand({
     name: "bench",
     description:
-      "Measures a cluster of three on this machine by etcd's API: calls, watches, leases, failover.",
+      "Benchmarks a local three-node cluster through etcd's API: requests, watches, leases and failover.",
     examples: [
-      ["bench --vs-etcd --seconds 5", "in turns with etcd, which must be installed"],
-      ["bench --recovery --vs-etcd", "how long a lost leader is missed"],
-      ["bench --overload", "five times what it can do"],
-      ["bench --scale", "large stores, beside etcd if it is installed"],
-      ["bench --scale keys,leases --size 0.01", "two parts, at a hundredth of their size"],
+      ["bench --vs-etcd --seconds 5", "compares with etcd, which must be installed"],
+      ["bench --recovery --vs-etcd", "measures the downtime after a leader fails"],
+      ["bench --overload", "sends five times the cluster's capacity"],
+      ["bench --scale", "tests large stores, and etcd too if it is installed"],
+      ["bench --scale keys,leases --size 0.01", "runs two of those tests at 1% of their size"],
     ],
-    ends: ["measured", "something failed"],
+    ends: ["the benchmark finished", "it failed"],
   });
   const options = [
     new Option("--seconds <count>", "how long each load runs")
@@ -59,71 +59,75 @@ export function command(): Command {
       .default(10),
     new Option(
       "--warm-up <count>",
-      "seconds of puts before the first load: until V8 has compiled what runs often, a put costs twice as much",
+      "seconds of puts before the first load: until V8 has compiled the hot paths, a put costs twice as much",
     )
       .argParser((text) => wholeNumber(text, 1, 600))
       .default(10),
     new Option("--loads <list>", "which loads to run")
-      .argParser((text) => text.split(",").map(workloadNamed))
+      .argParser((text) => text.split(",").map(parseWorkload))
       .default(workloads, workloads.join(",")),
     new Option(
       "--connections <list>",
-      "numbers of connections to measure with, each with one call at a time",
+      "connection counts to measure; each connection has one request in flight",
     )
       .argParser((text) => text.split(",").map((each) => wholeNumber(each, 1, 1_024)))
       .default(defaultConnections, defaultConnections.join(",")),
-    new Option("--failovers <count>", "how often to kill the leader")
+    new Option("--failovers <count>", "how many times to kill the leader")
       .argParser((text) => wholeNumber(text, 0, 100))
       .default(5),
-    new Option("--tls", "clients speak TLS, by keys that the nodes made; no failovers")
+    new Option("--tls", "connect over TLS, with keys that the nodes generate; skips failovers")
       .default(false)
       .conflicts(["failovers", "overload", "recovery"]),
-    new Option("--token", "permissions are enabled, and clients send a token; no failovers")
+    new Option("--token", "enable permissions and send a token; skips failovers")
       .default(false)
       .conflicts(["failovers", "overload", "recovery"]),
-    new Option("--vs-etcd", "the same on three members of etcd, in turns, three rounds").default(
-      false,
-    ),
-    new Option("--overload [times]", "instead: offer several times what the cluster can do")
+    new Option(
+      "--vs-etcd",
+      "also measure a three-member etcd, alternating for three rounds",
+    ).default(false),
+    new Option("--overload [times]", "run only the overload test, at this multiple of the capacity")
       .argParser((text) => wholeNumber(text, 2, 20))
       .preset("5")
       .default(null)
       .conflicts(["vsEtcd", "failovers", "loads", "connections", "recovery"]),
-    new Option("--recovery [times]", "instead: lose the leader so often by kill, pause, partition")
+    new Option(
+      "--recovery [times]",
+      "run only the recovery test: kill, pause and partition the leader this often",
+    )
       .argParser((text) => wholeNumber(text, 1, 100))
       .preset("5")
       .default(null)
       .conflicts(["failovers", "loads", "connections", "seconds"]),
     new Option(
       "--scale [parts]",
-      "instead: large stores, many watchers and leases; loads run for 3 seconds",
+      "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
     )
-      .argParser((text) => [...new Set(text.split(",").map(partNamed))])
+      .argParser((text) => [...new Set(text.split(",").map(parsePart))])
       .preset(parts.join(","))
       .default(null)
       .implies({ seconds: 3 })
       .conflicts(["failovers", "loads", "connections", "tls", "token", "overload", "recovery"]),
     new Option("--size <factor>", "multiplies the numbers of keys, watchers and leases of --scale")
-      .argParser(sizeFactor)
+      .argParser(parseSizeFactor)
       .default(1),
   ];
   for (const option of options) bench.addOption(option);
   return bench;
 }
 
-function workloadNamed(name: string): Workload {
+function parseWorkload(name: string): Workload {
   const workload = workloads.find((each) => each === name);
   if (workload !== undefined) return workload;
   throw new InvalidArgumentError(`Expected some of ${workloads.join(", ")}.`);
 }
 
-function partNamed(name: string): Part {
+function parsePart(name: string): Part {
   const part = parts.find((each) => each === name);
   if (part !== undefined) return part;
   throw new InvalidArgumentError(`Expected some of ${parts.join(", ")}.`);
 }
 
-function sizeFactor(text: string): number {
+function parseSizeFactor(text: string): number {
   const value = /^\d*\.?\d+$/.test(text) ? Number(text) : Number.NaN;
   if (value >= 0.001 && value <= 1) return value;
   throw new InvalidArgumentError("Expected a number from 0.001 to 1, such as 0.05.");

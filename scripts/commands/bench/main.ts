@@ -1,7 +1,6 @@
 /**
- * Measures dstack-cluster, and etcd in turns with it. Members, load generator and measuring program
- * share the cores and the disk of this machine, so figures compare only within one run. Nothing
- * here judges a figure.
+ * Benchmarks dstack-cluster, alternating with etcd. The members, the load generator and this program share one
+ * machine's cores and disk, so results are comparable only within a run. No result is checked against a threshold.
  */
 import { rmSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
@@ -26,25 +25,25 @@ import { formatRecovery } from "../../lab/bench/recovery/report.ts";
 import type { Part } from "../../lab/bench/scale/plan.ts";
 import { formatScale } from "../../lab/bench/scale/report.ts";
 import { runScale } from "../../lab/bench/scale/run.ts";
-import type { Subject } from "../../lab/bench/subject.ts";
+import type { BenchSystem } from "../../lab/bench/subject.ts";
 import {
-  inTurns,
   type Measurement,
+  measureAlternately,
+  readUsages,
   type Step,
-  usagesOf,
   warmUp,
 } from "../../lab/bench/throughput.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
 import { type BenchOptions, parseBenchOptions } from "./cli.ts";
-import { type Failovers, type Figures, type MemberUse, reportOf } from "./report.ts";
+import { type Failovers, type Figures, formatReport, type MemberUsage } from "./report.ts";
 
 const outputDir = resolve(".bench");
 /** Wait after the start, before a member counts as idle. */
 const settleMs = 5_000;
 const idleMs = 5_000;
 
-type Setup = {
+type BenchSetup = {
   readonly options: BenchOptions;
   /** null: this cluster is measured alone. */
   readonly etcd: { readonly program: string; readonly version: string } | null;
@@ -54,10 +53,10 @@ type Setup = {
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseBenchOptions(args);
   const dataDir = join(outputDir, `data-${process.pid}`);
-  const subjects: Subject[] = [];
+  const subjects: BenchSystem[] = [];
   const interrupted = createInterruptSignal();
   try {
-    const program = etcdProgram(options);
+    const program = findEtcdProgram(options);
     const etcd = program === null ? null : { program, version: readEtcdVersion(program) };
     if (etcd !== null) complain(describeEtcdVersion(etcd.version));
     const setup = { options, etcd, dataDir };
@@ -71,43 +70,47 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 /** @returns the etcd to compare with; null: none */
-function etcdProgram({ vsEtcd, scale }: BenchOptions): string | null {
+function findEtcdProgram({ vsEtcd, scale }: BenchOptions): string | null {
   const { PATH: path } = process.env;
   if (vsEtcd) return findEtcd(path);
   return scale === null ? null : findEtcdOnPath(path);
 }
 
-/** @param subjects is given those that must be stopped */
-async function run(setup: Setup, subjects: Subject[]): Promise<Result> {
+/** @param subjects collects the started clusters, which the caller must stop */
+async function run(setup: BenchSetup, subjects: BenchSystem[]): Promise<Result> {
   const { options, etcd, dataDir } = setup;
   await makeFolder(dataDir);
   const inPath = options.recovery !== null;
   const { tls } = options;
   subjects.push(await startDstackCluster(join(dataDir, "ours"), { inPath, tls }));
-  if (options.overload !== null) return await overload(subjects[0], setup);
+  if (options.overload !== null) return await runOverload(subjects[0], setup);
   if (etcd !== null)
     subjects.push(await startEtcd(etcd.program, join(dataDir, "etcd"), { inPath, tls }));
-  if (options.recovery !== null) return await recovery(subjects, options.recovery, setup);
+  if (options.recovery !== null) return await runRecovery(subjects, options.recovery, setup);
   const measured = options.token ? await Promise.all(subjects.map(withToken)) : subjects;
   const figures = await measureAll(measured, options);
-  return keep(figures, setup, reportOf(figures));
+  return saveResults(figures, setup, formatReport(figures));
 }
 
-async function withToken(subject: Subject): Promise<Subject> {
+async function withToken(subject: BenchSystem): Promise<BenchSystem> {
   return { ...subject, token: await enablePermissions(subject.urls[0] ?? "") };
 }
 
-async function measureAll(subjects: readonly Subject[], options: BenchOptions): Promise<Figures> {
+async function measureAll(
+  subjects: readonly BenchSystem[],
+  options: BenchOptions,
+): Promise<Figures> {
   await delay(settleMs);
-  const before = subjects.map(usagesOf);
+  const before = subjects.map(readUsages);
   await delay(idleMs);
-  const idle = subjects.map(usagesOf);
+  const idle = subjects.map(readUsages);
   await warmUp(subjects, options.warmUp);
   const measurements: Measurement[] = [];
-  for (const step of stepsOf(options)) measurements.push(...(await inTurns(subjects, step)));
-  const loaded = subjects.map(usagesOf);
+  for (const step of planSteps(options))
+    measurements.push(...(await measureAlternately(subjects, step)));
+  const loaded = subjects.map(readUsages);
   const members = subjects.flatMap((subject, subjectIndex) =>
-    subject.members.map(({ name }, position): MemberUse => {
+    subject.members.map(({ name }, position): MemberUsage => {
       const at = (usages: typeof idle) => usages[subjectIndex]?.[position];
       const idleSeconds = (at(idle)?.cpuSeconds ?? Number.NaN) - (at(before)?.cpuSeconds ?? 0);
       return {
@@ -119,21 +122,21 @@ async function measureAll(subjects: readonly Subject[], options: BenchOptions): 
       };
     }),
   );
-  const failovers = await failoversOf(
+  const failovers = await measureFailovers(
     subjects,
     options.tls || options.token ? 0 : options.failovers,
   );
   return { measurements, failovers, members };
 }
 
-function stepsOf({ loads, connections, seconds }: BenchOptions): readonly Step[] {
+function planSteps({ loads, connections, seconds }: BenchOptions): readonly Step[] {
   return loads.flatMap((workload) =>
     connections.map((each) => ({ workload, connections: each, seconds })),
   );
 }
 
-async function failoversOf(
-  subjects: readonly Subject[],
+async function measureFailovers(
+  subjects: readonly BenchSystem[],
   count: number,
 ): Promise<readonly Failovers[]> {
   const failovers: Failovers[] = [];
@@ -149,26 +152,30 @@ async function failoversOf(
   return failovers;
 }
 
-async function overload(subject: Subject | undefined, setup: Setup): Promise<Result> {
+async function runOverload(subject: BenchSystem | undefined, setup: BenchSetup): Promise<Result> {
   const { seconds, warmUp, overload: times } = setup.options;
   if (subject === undefined || times === null) throw new Error("there is nothing to overload");
   await delay(settleMs);
   const figures = await measureOverload(subject, { seconds, warmUp, times });
-  return keep({ overload: figures }, setup, formatOverload(figures));
+  return saveResults({ overload: figures }, setup, formatOverload(figures));
 }
 
-async function recovery(
-  subjects: readonly Subject[],
+async function runRecovery(
+  subjects: readonly BenchSystem[],
   times: number,
-  setup: Setup,
+  setup: BenchSetup,
 ): Promise<Result> {
   await delay(settleMs);
   await warmUp(subjects, setup.options.warmUp);
   const figures = { times, measured: await measureRecoveries(subjects, times, complain) };
-  return keep({ recovery: figures }, setup, formatRecovery(figures));
+  return saveResults({ recovery: figures }, setup, formatRecovery(figures));
 }
 
-async function scale(setup: Setup, parts: readonly Part[], signal: AbortSignal): Promise<Result> {
+async function scale(
+  setup: BenchSetup,
+  parts: readonly Part[],
+  signal: AbortSignal,
+): Promise<Result> {
   const { options, etcd, dataDir } = setup;
   const { size, seconds, warmUp } = options;
   await makeFolder(dataDir);
@@ -182,14 +189,14 @@ async function scale(setup: Setup, parts: readonly Part[], signal: AbortSignal):
     logDir: join(outputDir, `logs-${process.pid}`),
     signal,
   });
-  const result = keep({ scale: figures }, setup, formatScale(figures));
+  const result = saveResults({ scale: figures }, setup, formatScale(figures));
   const failed = new Set(figures.failures.map(({ part }) => part));
   if (failed.size === 0) return result;
   const document = { ...result.document, error: `these parts failed: ${[...failed].join(", ")}` };
   return { ...result, exitCode: exitCodes.notDone, document };
 }
 
-function keep(figures: object, { options, etcd }: Setup, report: string): Result {
+function saveResults(figures: object, { options, etcd }: BenchSetup, report: string): Result {
   const at = new Date().toISOString();
   const file = join(outputDir, `${at.replaceAll(":", "-")}.json`);
   const machine = { cores: cpus().length, cpu: cpus()[0]?.model ?? "unknown" };

@@ -5,7 +5,7 @@ import { columns } from "../../lib/columns.ts";
 import { percentile } from "../../lib/percentile.ts";
 
 export type Failovers = { readonly subject: string; readonly milliseconds: readonly number[] };
-export type MemberUse = {
+export type MemberUsage = {
   readonly subject: string;
   readonly member: string;
   /** Percent of one core. */
@@ -17,20 +17,20 @@ export type MemberUse = {
 export type Figures = {
   readonly measurements: readonly Measurement[];
   readonly failovers: readonly Failovers[];
-  readonly members: readonly MemberUse[];
+  readonly members: readonly MemberUsage[];
 };
 
 /** The subject that the others are compared with comes first. */
-export function reportOf({ measurements, failovers, members }: Figures): string {
+export function formatReport({ measurements, failovers, members }: Figures): string {
   return [
     "load",
     ...columns([
       ["", "conn.", "subject", "req/s", "p50 ms", "p99 ms", "failed", "CPU µs: leader", "all"],
-      ...measurements.map(rowOf),
+      ...measurements.map(toRow),
     ]),
-    "CPU µs: processor time a request, or an event that a watcher saw",
-    "lease: how much later than its time one ends, beside puts on so many connections",
-    ...comparison(measurements),
+    "CPU µs: CPU time per request, or per event delivered to a watcher",
+    "lease: how late a lease expires, with puts running on this many connections",
+    ...formatComparison(measurements),
     "",
     "failover: kill -9 of the leader to the next acknowledged write, ms",
     ...columns([["subject", "median", "worst", "all"], ...failovers.map(failoverRow)]),
@@ -49,7 +49,7 @@ export function reportOf({ measurements, failovers, members }: Figures): string 
   ].join("\n");
 }
 
-function rowOf(measurement: Measurement): readonly string[] {
+function toRow(measurement: Measurement): readonly string[] {
   const { workload, connections, subject, perSecond, latencyMs, failed } = measurement;
   return [
     workload,
@@ -64,7 +64,7 @@ function rowOf(measurement: Measurement): readonly string[] {
   ];
 }
 
-function comparison(measurements: readonly Measurement[]): readonly string[] {
+function formatComparison(measurements: readonly Measurement[]): readonly string[] {
   const ours = measurements.filter(({ subject }) => subject === measurements[0]?.subject);
   const rows = ours.flatMap((our) => {
     const their = measurements.find(

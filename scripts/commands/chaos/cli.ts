@@ -26,7 +26,7 @@ export type ChaosOptions = {
   readonly dryRun: boolean;
 };
 
-const bearableFaults = allFaults.filter(({ beyond }) => beyond !== true);
+const toleratedFaults = allFaults.filter(({ beyond }) => beyond !== true);
 const seedMax = 2 ** 32 - 1;
 
 /** @throws UsageError; HelpWanted for `--help` */
@@ -42,63 +42,61 @@ export function command(): Command {
     name: "chaos",
     description:
       "Injects every fault that a cluster should survive, and checks that clients saw consistent data.",
-    notes: `Faults:\n${faultList()}\n\nExit code 3: no violation, but not everything could be checked.`,
+    notes: `Faults:\n${formatFaultList()}\n\nExit code 3: no violation, but not everything could be checked.`,
     examples: [
-      ["chaos", "three nodes, a minute, a seed by the clock"],
-      ["chaos --nodes 5 --seconds 300", "more of both"],
-      ["chaos --seed 42", "the schedule of seed 42 again"],
-      ["chaos --seed 42 --dry-run", "what that schedule is"],
-      ["chaos --faults isolate,bridge", "those faults only"],
-      ["chaos --each", "each fault once, however long that takes"],
-      ["chaos --docker", "containers, by Docker Engine 25 and Compose 2.24"],
+      ["chaos", "three nodes, one minute, a time-based seed"],
+      ["chaos --nodes 5 --seconds 300", "five nodes, five minutes"],
+      ["chaos --seed 42", "repeats the schedule of seed 42"],
+      ["chaos --seed 42 --dry-run", "prints that schedule"],
+      ["chaos --faults isolate,bridge", "injects only these faults"],
+      ["chaos --each", "injects each fault once"],
+      ["chaos --docker", "uses containers; needs Docker Engine 25 and Compose 2.24"],
     ],
-    ends: ["all checks passed", "a violation, or no start"],
+    ends: ["all checks passed", "a violation was found, or the cluster did not start"],
   });
   const options = [
-    new Option("--docker", "a cluster of containers in place of processes").default(false),
+    new Option("--docker", "run the nodes as containers instead of processes").default(false),
     new Option("--nodes <count>", "members of the cluster, 3 to 9")
       .argParser((text) => wholeNumber(text, 3, 9))
       .default(3),
     new Option("--clients <count>", "concurrent clients")
       .argParser((text) => wholeNumber(text, 1, 256))
       .default(8),
-    new Option("--seconds <count>", "how long clients and faults go on")
+    new Option("--seconds <count>", "how long clients and faults run")
       .argParser((text) => wholeNumber(text, 5, 86_400))
       .default(60),
-    new Option("--seed <number>", "draws the schedule and what clients do")
-      .argParser(seed)
-      .default(Date.now() % (seedMax + 1), "by the clock"),
-    new Option("--faults <names>", "only these, separated by commas")
-      .argParser(namedFaults)
-      .default(bearableFaults, "all but those beyond the fault model"),
-    new Option("--beyond", "those beyond the fault model too; losses are to be expected").default(
+    new Option("--seed <number>", "the random seed for the schedule and the clients' operations")
+      .argParser(parseSeed)
+      .default(Date.now() % (seedMax + 1), "the current time"),
+    new Option("--faults <names>", "the faults to inject, separated by commas")
+      .argParser(parseFaults)
+      .default(toleratedFaults, "all but those beyond the fault model"),
+    new Option("--beyond", "also inject faults beyond the fault model; expect data loss").default(
       false,
     ),
-    new Option("--each", "each fault once, short, however long that takes").default(false),
+    new Option("--each", "inject each fault once, briefly; ignores --seconds").default(false),
     new Option("--pause <ms>", "the average pause between a client's operations")
       .argParser((text) => wholeNumber(text, 0, 10_000))
       .default(20),
-    new Option("--out <dir>", "where each run gets a folder of its own").default(".chaos"),
+    new Option("--out <dir>", "where to create each run's folder").default(".chaos"),
     new Option(
       "--base-port <port>",
-      "node1's port; the others count up from it (default: free ones)",
+      "node1's port; the others count up from it (default: any free ports)",
     ).argParser((text) => wholeNumber(text, 1_024, basePortMax)),
-    new Option("--keep-disks", "keep the nodes' disks, as where a check does not pass").default(
-      false,
-    ),
-    new Option("--dry-run", "print the schedule, start nothing").default(false),
+    new Option("--keep-disks", "keep the nodes' disks even if all checks pass").default(false),
+    new Option("--dry-run", "print the schedule without starting anything").default(false),
   ];
   for (const option of options) chaos.addOption(option);
   return chaos;
 }
 
-function seed(text: string): number {
+function parseSeed(text: string): number {
   const value = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
   if (value <= seedMax) return value;
   throw new InvalidArgumentError(`Expected a whole number from 0 to ${seedMax}.`);
 }
 
-function namedFaults(text: string): readonly Fault[] {
+function parseFaults(text: string): readonly Fault[] {
   return text.split(",").map((name) => {
     const fault = allFaults.find((each) => each.name === name.trim());
     if (fault !== undefined) return fault;
@@ -107,7 +105,7 @@ function namedFaults(text: string): readonly Fault[] {
   });
 }
 
-function faultList(): string {
+function formatFaultList(): string {
   return allFaults
     .map(({ name, about, beyond, needs }) => {
       const remark = beyond === true ? " (beyond the fault model)" : "";

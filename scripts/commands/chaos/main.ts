@@ -1,13 +1,13 @@
-/** `chaos`: runs a cluster with clients and faults, judges it, and keeps the evidence. */
+/** `chaos`: runs a cluster with clients and faults, checks the history, and saves the evidence. */
 import { join, resolve } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { closeConnections } from "../../lab/chaos/clients/call.ts";
 import { judge } from "../../lab/chaos/judge/judge.ts";
 import { plainSchedule, writeReport } from "../../lab/chaos/report/files.ts";
 import { createProgressLine } from "../../lab/chaos/report/progress.ts";
-import { describeSchedule, summaryOf, verdictOf } from "../../lab/chaos/report/summary.ts";
+import { decideVerdict, describeSchedule, formatSummary } from "../../lab/chaos/report/summary.ts";
 import { run } from "../../lab/chaos/run.ts";
-import { drawSchedule, type Planned } from "../../lab/chaos/schedule/schedule.ts";
+import { drawSchedule, type PlannedFault } from "../../lab/chaos/schedule/schedule.ts";
 import { startContainers } from "../../lab/containers/subject.ts";
 import { startProcesses } from "../../lab/processes/subject.ts";
 import type { Ability, Subject, SubjectOptions } from "../../lab/subject.ts";
@@ -17,27 +17,29 @@ import { say, screen } from "../../lib/terminal.ts";
 import { findBasePort, whileBuildingMs } from "../../target/ports.ts";
 import { type ChaosOptions, parseChaosOptions } from "./cli.ts";
 
-type Kind = {
+type Backend = {
   readonly start: (options: SubjectOptions, signal: AbortSignal) => Promise<Subject>;
   /** The abilities that this kind of subject lacks, and why. Schedules leave out faults that need them. */
   readonly lacks: ReadonlyMap<Ability, string>;
 };
 
-const processes: Kind = { start: startProcesses, lacks: new Map() };
-const containers: Kind = { start: startContainers, lacks: containersLack };
+const processes: Backend = { start: startProcesses, lacks: new Map() };
+const containers: Backend = { start: startContainers, lacks: containersLack };
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseChaosOptions(args);
   const { seed, nodes: nodeCount, seconds, each } = options;
-  const { lacks } = kindOf(options);
-  const able = options.faults.filter(({ needs }) => !needs.some((ability) => lacks.has(ability)));
-  if (able.length === 0) {
+  const { lacks } = selectBackend(options);
+  const supported = options.faults.filter(
+    ({ needs }) => !needs.some((ability) => lacks.has(ability)),
+  );
+  if (supported.length === 0) {
     const names = options.faults.map(({ name }) => name).join(", ");
     throw new UsageError(`none of ${names} is possible: ${[...lacks.values()].join("; ")}`);
   }
   const schedule = drawSchedule({
     seed,
-    faults: able,
+    faults: supported,
     nodeCount,
     durationMs: seconds * 1_000,
     each,
@@ -47,20 +49,23 @@ export async function main(args: readonly string[]): Promise<Result> {
     const document = { seed, schedule: plainSchedule(schedule) };
     return { exitCode: exitCodes.done, document, text: describeSchedule(schedule) };
   }
-  return carryOut(options, schedule);
+  return runSchedule(options, schedule);
 }
 
-function kindOf({ docker }: ChaosOptions): Kind {
+function selectBackend({ docker }: ChaosOptions): Backend {
   return docker ? containers : processes;
 }
 
-async function carryOut(options: ChaosOptions, schedule: readonly Planned[]): Promise<Result> {
+async function runSchedule(
+  options: ChaosOptions,
+  schedule: readonly PlannedFault[],
+): Promise<Result> {
   const { seed, nodes: nodeCount, clients, pause, seconds, each } = options;
-  const folder = await newFolder(options);
+  const folder = await createRunFolder(options);
   const interrupt = interruption();
   const notes: string[] = [];
   const line = createProgressLine(screen());
-  const subject = await kindOf(options).start(
+  const subject = await selectBackend(options).start(
     {
       dataDir: folder,
       nodeCount,
@@ -87,10 +92,10 @@ async function carryOut(options: ChaosOptions, schedule: readonly Planned[]): Pr
     const judgement = judge(done.evidence);
     const report = { ...done, judgement, seed, nodes: subject.nodes, notes, schedule };
     const document = { folder, ...writeReport(folder, report) };
-    const verdict = verdictOf(judgement);
+    const verdict = decideVerdict(judgement);
     keepDisks ||= verdict !== "passed";
-    const exitCode = exitCodeOf[verdict];
-    const text = `${summaryOf(report, screen().columns ?? 100)}\nkept in ${folder}`;
+    const exitCode = exitCodeByVerdict[verdict];
+    const text = `${formatSummary(report, screen().columns ?? 100)}\nkept in ${folder}`;
     return { exitCode, document, text };
   } finally {
     line.clear();
@@ -99,16 +104,20 @@ async function carryOut(options: ChaosOptions, schedule: readonly Planned[]): Pr
   }
 }
 
-const exitCodeOf = { passed: exitCodes.done, failed: exitCodes.notDone, unknown: 3 } as const;
+const exitCodeByVerdict = {
+  passed: exitCodes.done,
+  failed: exitCodes.notDone,
+  unknown: 3,
+} as const;
 
-async function newFolder({ out, seed }: ChaosOptions): Promise<string> {
+async function createRunFolder({ out, seed }: ChaosOptions): Promise<string> {
   const at = new Date().toISOString().slice(0, 19).replaceAll(":", "-");
   const folder = join(resolve(out), `${at}-seed-${seed}`);
   await makeFolder(folder);
   return folder;
 }
 
-/** The first Ctrl-C ends the run, which is judged as far as it went. The second ends that too. */
+/** The first Ctrl-C stops the run, and the history so far is checked. The second aborts that too. */
 function interruption(): AbortSignal {
   const abort = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {

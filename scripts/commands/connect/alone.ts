@@ -1,4 +1,4 @@
-/** `connect` as a program of its own, for its image. */
+/** The standalone entry point of `connect`, for its image. */
 import { exitCodeOf } from "../../lib/command.ts";
 import { flushed } from "../../lib/terminal.ts";
 import { main } from "./main.ts";

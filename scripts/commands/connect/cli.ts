@@ -6,7 +6,7 @@ import type { IdentityFiles } from "../../operations/connect/identity.ts";
 import type { ConnectOptions } from "../../operations/connect/options.ts";
 import { verifyOptionsOf, withVerifyOptions } from "../verify/cli.ts";
 
-type Parsed = Partial<IdentityFiles> & {
+type ParsedOptions = Partial<IdentityFiles> & {
   readonly port: number;
   readonly own?: number;
   readonly agent?: string;
@@ -15,34 +15,42 @@ type Parsed = Partial<IdentityFiles> & {
 };
 
 /** etcd's own port. */
-const portOfEtcd = 2_379;
+const etcdPort = 2_379;
 
 const notes = `
-It listens on 127.0.0.1 alone, for HTTP/1.1 and gRPC without TLS, and hands each connection to the next member that
-has passed \`verify\`, by the TLS key in its quote. It verifies again when a member has started anew, and every few
+It accepts HTTP/1.1 and gRPC without TLS, on 127.0.0.1 only, and forwards each connection to the next member that
+has passed \`verify\`, pinned to the TLS key in its quote. It verifies again when a member restarts, and every few
 minutes: a member that no longer passes loses its connections.
 
 It checks /health of each member every second. An unhealthy member is left out and loses its connections, so that their
 clients reconnect. If no member is healthy, connections go to any that accepts them.
 
-With --cert and --key it shows members a certificate, as \`admission\` writes it: then every program of this machine
-that speaks with it is that user. The files are read again for each connection.
+With --cert and --key it presents a client certificate from \`admission\`. Every local program that connects then acts
+as that user. The files are read again for each connection.
 
-With --own it runs beside a node in a member's CVM, in the same network namespace. It leads to that node alone, needs
+With --own it runs beside a node in a member's CVM, in the same network namespace. It forwards only to that node, needs
 no chain, and stays signed in as members/app, who may read and write the keys that begin with /members/app/. Each
 --secret becomes a file with 64 hex digits that dstack's KMS derives from its name: the same at all members, and in
 every release.
 `;
 
-/** The names of the options that go with --own, as commander has them. */
-const ofOwn = ["own", "agent", "secret", "secretsDir"];
+/** Commander's names for the options that belong to --own. */
+const ownOptionNames = ["own", "agent", "secret", "secretsDir"];
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseConnectOptions(args: readonly string[]): ConnectOptions {
   const connect = command().parse(args, { from: "user" });
-  const { port, cert, key, own: nodePort, agent, secret, secretsDir } = connect.opts<Parsed>();
+  const {
+    port,
+    cert,
+    key,
+    own: nodePort,
+    agent,
+    secret,
+    secretsDir,
+  } = connect.opts<ParsedOptions>();
   const own = nodePort === undefined ? null : { nodePort, agent, secrets: secret, secretsDir };
-  refuseMixed(connect, own !== null);
+  rejectMixedOptions(connect, own !== null);
   if ((cert === undefined) !== (key === undefined)) {
     connect.error("error: expected --cert and --key together");
   }
@@ -51,22 +59,22 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
   return { ...verifyOptionsOf(connect), port, identity, own, quorum: true, verbose: false };
 }
 
-function refuseMixed(connect: Command, isOwn: boolean): void {
+function rejectMixedOptions(connect: Command, isOwn: boolean): void {
   const stray = connect.options.find((option) => {
     const name = option.attributeName();
     const isGiven = connect.getOptionValueSource(name) === "cli";
-    return isGiven && name !== "port" && name !== "json" && ofOwn.includes(name) !== isOwn;
+    return isGiven && name !== "port" && name !== "json" && ownOptionNames.includes(name) !== isOwn;
   });
   const named = stray?.long ?? (isOwn ? connect.args[0] : undefined);
   if (named === undefined) return;
   connect.error(
     isOwn
-      ? `error: --own leads to the node of this machine, and verifies nothing: expected it without ${named}`
+      ? `error: --own forwards to the node on this machine, and verifies nothing: expected it without ${named}`
       : `error: ${named} is for a member's own CVM: expected --own as well`,
   );
 }
 
-function secretNames(text: string, before: readonly string[]): readonly string[] {
+function collectSecretNames(text: string, before: readonly string[]): readonly string[] {
   if (/^[a-z][a-z0-9_-]{0,62}$/.test(text)) return [...before, text];
   throw new InvalidArgumentError(
     "Expected a name such as postgres: up to 63 lower-case letters, digits, - and _.",
@@ -81,31 +89,42 @@ export function command(): Command {
     notes,
     examples: [
       ["connect 0x… --rpc https://eth.example", "then: etcdctl get greeting"],
-      ["connect --root dev --port 2400", "to the local cluster, after `start --tls`"],
-      ["connect 0x… --cert workload.pem --key workload-key.pem", "as a workload"],
+      ["connect --root dev --port 2400", "for the local cluster, after `start --tls`"],
+      ["connect 0x… --cert workload.pem --key workload-key.pem", "signs in as a workload"],
       ["connect --own 8080 --secret postgres", "beside a node, in a member's CVM"],
     ],
-    ends: ["it was stopped", "no quorum passes, or the chain cannot say"],
+    ends: ["stopped", "no quorum passed verification, or the chain is unreachable"],
   });
   return withVerifyOptions(connect)
-    .option("--port <port>", "where to listen", (text) => wholeNumber(text, 1, 65_535), portOfEtcd)
+    .option(
+      "--port <port>",
+      "the port to listen on",
+      (text) => wholeNumber(text, 1, 65_535),
+      etcdPort,
+    )
     .option("--cert <file>", "a client certificate to sign in with")
     .option("--key <file>", "the certificate's private key")
-    .option("--own <port>", "leads to the node at this port of 127.0.0.1, as members/app", (text) =>
+    .option("--own <port>", "forward to the node at this local port, as members/app", (text) =>
       wholeNumber(text, 1, 65_535),
     )
     .addOption(
       new Option(
         "--secret <name>",
-        "with --own: writes a password that all members share; repeatable",
+        "with --own: write a password that all members share; repeatable",
       )
         .default([], "none")
-        .argParser(secretNames),
+        .argParser(collectSecretNames),
     )
-    .option("--secrets-dir <folder>", "with --own: where secrets go", folder, "/run/secrets")
+    .option(
+      "--secrets-dir <folder>",
+      "with --own: where to write the secrets",
+      folder,
+      "/run/secrets",
+    )
     .addOption(
-      new Option("--agent <endpoint>", "with --own: the guest agent, if not dstack's own").env(
-        "DSTACK_SIMULATOR_ENDPOINT",
-      ),
+      new Option(
+        "--agent <endpoint>",
+        "with --own: the guest agent's endpoint (default: dstack's socket)",
+      ).env("DSTACK_SIMULATOR_ENDPOINT"),
     );
 }

@@ -1,4 +1,4 @@
-/** `connect`: local programs speak to it without TLS, and it speaks to enclaves. */
+/** `connect`: accepts local connections without TLS, and forwards them to enclaves. */
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { host } from "../../target/ports.ts";

@@ -11,19 +11,19 @@ export function command(): Command {
   return newCommand({
     name: "demo",
     description:
-      "Shows a story from its beginning to its end, on a cluster of its own that is gone afterwards. `work`: a job with " +
-      "an input is funded on a chain, done by a worker, confirmed, and paid by proof alone, while the leader is killed twice.",
-    examples: [["demo work", "in about a minute"]],
-    ends: ["it succeeded", "it did not"],
+      "Runs a scenario end to end on a temporary cluster. In `work`, a job with " +
+      "an input is funded on a chain, run by a worker, confirmed, and paid against a proof, while the leader is killed twice.",
+    examples: [["demo work", "takes about a minute"]],
+    ends: ["the demo succeeded", "it failed"],
   })
-    .argument("<story>", "work", story)
+    .argument("<scenario>", "the scenario to run: work", parseScenario)
     .option(
       "--image <name@sha256:…>",
-      "has the job run as a container that counts words with `wc -w`; sha256:… is one that this machine has",
+      "run the job as a container that counts words with `wc -w`; a bare sha256:… names a local image",
     );
 }
 
-function story(text: string): string {
+function parseScenario(text: string): string {
   if (text === "work") return text;
   throw new InvalidArgumentError("Expected work.");
 }

@@ -11,14 +11,14 @@ import { keyIn } from "../../lib/key.ts";
 import { say } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
-import { accountOf } from "../../operations/jobs/account.ts";
-import { finish } from "../../operations/jobs/finish.ts";
+import { createAccount } from "../../operations/jobs/account.ts";
+import { settleJob } from "../../operations/jobs/finish.ts";
 import { openJobs } from "../../operations/jobs/open.ts";
-import { post } from "../../operations/jobs/post.ts";
-import { containerProgram } from "../../operations/worker/container.ts";
-import { ownerOf } from "../../operations/worker/folders.ts";
-import { wasmProgram } from "../../operations/worker/wasm.ts";
-import { work } from "../../operations/worker/worker.ts";
+import { postJob } from "../../operations/jobs/post.ts";
+import { createContainerProgram } from "../../operations/worker/container.ts";
+import { workerId } from "../../operations/worker/folders.ts";
+import { createWasmProgram } from "../../operations/worker/wasm.ts";
+import { runWorker } from "../../operations/worker/worker.ts";
 import { findBasePort } from "../../target/ports.ts";
 import { get } from "../../target/request.ts";
 import { command, type DemoOptions } from "./cli.ts";
@@ -28,23 +28,23 @@ const book = "It was the best of times, it was the worst of times.\n".repeat(10_
 const words = 120_000;
 const reward = Value.fromEther("1.5");
 const nodeCount = 3;
-const serveMsMax = 60_000;
-const askMsMax = 5_000;
+const serveTimeoutMs = 60_000;
+const requestTimeoutMs = 5_000;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const { image } = command().parse(args, { from: "user" }).opts<DemoOptions>();
   const folder = await mkdtemp(join(tmpdir(), "dstack-cluster-demo-"));
-  const tell = (sentence: string) => say(`${elapsed()} ${sentence}`);
+  const log = (sentence: string) => say(`${elapsed()} ${sentence}`);
   const dataDir = join(folder, "cluster");
   const basePort = await findBasePort(nodeCount);
-  tell("a cluster of three starts, on a chain of its own");
+  log("starting a three-node cluster on a local chain");
   const cluster = await startCluster({ dataDir, nodeCount, basePort });
   try {
-    const document = await story(cluster, { folder, image, tell });
+    const document = await runScenario(cluster, { folder, image, tell: log });
     return {
       exitCode: exitCodes.done,
       document,
-      text: "No key and no leader was believed: the members' signatures were.",
+      text: "The contract paid against the members' signatures, without trusting any single key or leader.",
     };
   } finally {
     await cluster.stop();
@@ -52,13 +52,16 @@ export async function main(args: readonly string[]): Promise<Result> {
   }
 }
 
-type Telling = {
+type ScenarioOptions = {
   readonly folder: string;
   readonly image: string | undefined;
   readonly tell: (sentence: string) => void;
 };
 
-async function story(cluster: Cluster, { folder, image, tell }: Telling): Promise<object> {
+async function runScenario(
+  cluster: Cluster,
+  { folder, image, tell: log }: ScenarioOptions,
+): Promise<object> {
   const { rpcUrl, nodes } = cluster;
   const where = { cluster: nodes.map(({ url }) => url), rpc: rpcUrl, dataDir: folder };
   const creator = await openJobs({ ...where, key: join(folder, "creator.key") });
@@ -69,7 +72,7 @@ async function story(cluster: Cluster, { folder, image, tell }: Telling): Promis
     image === undefined
       ? { module, command: [] }
       : { image, command: ["sh", "-c", "cat /inputs/* | wc -w > /output/words"] };
-  const wanted = {
+  const jobSpec = {
     ...program,
     inputs: [input],
     reward,
@@ -83,17 +86,17 @@ async function story(cluster: Cluster, { folder, image, tell }: Telling): Promis
     network: false,
     env: {},
   };
-  const { id } = await post(creator, wanted, tell);
+  const { id } = await postJob(creator, jobSpec, log);
 
   const before = await worker.account.balance();
   const leaving = new AbortController();
-  const working = work({
+  const working = runWorker({
     market: worker.market,
     content: worker.content,
     contact: null,
     minReward: 0n,
     policy: null,
-    say: tell,
+    say: log,
     jobsMax: 1,
     finishing: leaving.signal,
     leaving: leaving.signal,
@@ -107,45 +110,45 @@ async function story(cluster: Cluster, { folder, image, tell }: Telling): Promis
       wasm: true,
     },
     programs: {
-      wasm: wasmProgram(worker.content),
-      ...(image !== undefined && { docker: containerProgram(ownerOf(worker.market)) }),
+      wasm: createWasmProgram(worker.content),
+      ...(image !== undefined && { docker: createContainerProgram(workerId(worker.market)) }),
     },
   });
-  await killLeader(cluster, tell);
+  await killLeader(cluster, log);
   await working;
   const { result } = await creator.market.ask<{ readonly result: readonly [string] }>(
     "GET /api/v1/jobs/:id",
     { params: { id } },
   );
   const counted = Buffer.from(
-    await creator.content.fetch(result[0], AbortSignal.timeout(askMsMax)),
+    await creator.content.fetch(result[0], AbortSignal.timeout(requestTimeoutMs)),
   ).toString("utf8");
   if (Number(counted) !== words)
     throw new Error(`expected ${words} words, the worker says ${counted}`);
   await creator.market.speak("POST /api/v1/jobs/:id/confirm", { quality: 100 }, { id });
-  tell(`${id}: its creator confirms that the book has ${words} words`);
-  await killLeader(cluster, tell);
-  const { paid } = await finish(creator, id);
-  const after = await accountOf(
+  log(`${id}: its creator confirms that the book has ${words} words`);
+  await killLeader(cluster, log);
+  const { paid } = await settleJob(creator, id);
+  const after = await createAccount(
     await keyIn(join(folder, "worker.key")),
-    rpcEndpoint(rpcUrl, 0, askMsMax),
+    rpcEndpoint(rpcUrl, 0, requestTimeoutMs),
   ).balance();
   if (after - before !== reward)
     throw new Error(`the worker got ${after - before} wei, not ${reward}`);
-  tell(`the contract has paid ${Value.formatEther(reward)} ether to ${paid}, to the wei`);
+  log(`the contract has paid ${Value.formatEther(reward)} ether to ${paid}, to the wei`);
   return { id, worker: paid, reward: reward.toString(), result };
 }
 
-async function killLeader(cluster: Cluster, tell: Telling["tell"]): Promise<void> {
-  const position = await leaderOf(cluster);
+async function killLeader(cluster: Cluster, log: ScenarioOptions["tell"]): Promise<void> {
+  const position = await findLeader(cluster);
   await cluster.kill(position, "SIGKILL");
-  tell(`${cluster.nodes[position]?.name} led, and is killed`);
+  log(`${cluster.nodes[position]?.name} led, and is killed`);
   await cluster.restart(position);
-  await cluster.waitUntilServing(serveMsMax);
+  await cluster.waitUntilServing(serveTimeoutMs);
 }
 
-async function leaderOf({ nodes }: Cluster): Promise<number> {
-  const { text } = await get(`${nodes[0]?.url}/status`, askMsMax);
+async function findLeader({ nodes }: Cluster): Promise<number> {
+  const { text } = await get(`${nodes[0]?.url}/status`, requestTimeoutMs);
   const { leader } = JSON.parse(text) as { readonly leader: { readonly endpoint: string } | null };
   return Math.max(
     0,

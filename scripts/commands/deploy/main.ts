@@ -1,4 +1,4 @@
-/** Adds what a cluster on dstack lacks on its chain, and says what its people have to do next. */
+/** Sends the transactions that a deployment on dstack still needs, and prints the operator's next steps. */
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -22,33 +22,33 @@ import { planDeployment } from "../../operations/deploy/plan.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
 import { rehearse } from "../../operations/deploy/rehearse.ts";
 import {
-  etherText,
-  membersOf,
-  nextText,
-  planText,
-  stepsOf,
-  sumOf,
+  formatEther,
+  formatNextSteps,
+  formatPlan,
+  membersToJson,
+  stepsToJson,
+  totalCost,
 } from "../../operations/deploy/report.ts";
 import { filterSendable, sendSteps } from "../../operations/deploy/sendSteps.ts";
-import { chainSignsFor, openSigner, type SignerOptions } from "../../operations/deploy/signer.ts";
-import { shareOut } from "../../operations/deploy/votes.ts";
-import { type ClusterValues, secretsIn } from "../../operations/release/appCompose.ts";
-import { isOfImage, parseDeployOptions } from "./cli.ts";
+import { isUnlocked, openSigner, type SignerOptions } from "../../operations/deploy/signer.ts";
+import { splitStepsBySender } from "../../operations/deploy/votes.ts";
+import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
+import { isImageDeployment, parseDeployOptions } from "./cli.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 
 const callTimeoutMs = 30_000;
 const fundedDays = 90;
 const addressText =
-  "The contract's address, and the compose hash that follows from it, stay once this ran without --dry-run.";
+  "The contract's address, and the compose hash derived from it, become fixed after a run without --dry-run.";
 
 export async function main(args: readonly string[]): Promise<Result> {
-  if (isOfImage(args)) return (await import("../deployment/main.ts")).deployImage(args);
+  if (isImageDeployment(args)) return (await import("../deployment/main.ts")).deployImage(args);
   const options = parseDeployOptions(args);
-  return await (options.rehearse ? rehearse(options, deployAlone) : deployAlone(options));
+  return await (options.rehearse ? rehearse(options, deployWithLock) : deployWithLock(options));
 }
 
-/** Two at once would send everything twice, and each would lose the other's notes. */
-async function deployAlone(options: DeployOptions): Promise<Result> {
+/** Locks the folder: two concurrent runs would send everything twice, and overwrite each other's records. */
+async function deployWithLock(options: DeployOptions): Promise<Result> {
   if (options.dryRun) return await deploy(options);
   const [made] = await makeFolder(options.dir);
   const lock = lockDirectory(options.dir);
@@ -56,8 +56,8 @@ async function deployAlone(options: DeployOptions): Promise<Result> {
     return await deploy(options);
   } finally {
     lock.release();
-    const isNoted = existsSync(join(options.dir, fileNames.deployment));
-    if (made !== undefined && !isNoted) await rm(made, { recursive: true });
+    const isSaved = existsSync(join(options.dir, fileNames.deployment));
+    if (made !== undefined && !isSaved) await rm(made, { recursive: true });
   }
 }
 
@@ -65,9 +65,9 @@ async function deploy(options: DeployOptions): Promise<Result> {
   const { dir, dryRun, rpc: rpcUrl, prune, despiteSilence } = options;
   const rpc = patientEndpoint(rpcUrl, callTimeoutMs);
   const gasPrice = await viemAt(rpc).getGasPrice();
-  // Twice today's price, so that a rising one holds nothing up.
+  // Twice the current price, so that a rising price does not stall transactions.
   const price = 2n * gasPrice;
-  // This comes before any look at the chain: see Signer.
+  // This must come before reading the chain: see Signer.
   const signer = await openSigner(options, { rpc, priceMax: price });
   const decided = await resolveOptions(rpc, options, signer?.address ?? null);
   const { appCompose, isDeployed, unknown } = decided;
@@ -75,7 +75,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   const settled = { ...decided, deployment };
 
   requireAffordable(price, deployment.values);
-  const funds = options.fund ?? fundsFor(deployment.values, gasPrice);
+  const funds = options.fund ?? defaultFunds(deployment.values, gasPrice);
   const composeHashes = [appCompose.hash, ...options.composeHash];
   const wanted = { deployment, composeHashes, prune, despiteSilence, funds };
   const found = await readChain(rpc, wanted, { isDeployed, owner: deployment.creation?.owner });
@@ -89,67 +89,73 @@ async function deploy(options: DeployOptions): Promise<Result> {
   const { contract, devices } = deployment;
   const { receiptVerifier, jobBook } = deployment.contracts;
   const jobAddresses = deployment.jobBook ? { receiptVerifier, jobBook } : {};
-  const missing = stepsOf(steps, price);
+  const missing = stepsToJson(steps, price);
   const plan = { contract, ...jobAddresses, missing, refusals, problems, later };
   for (const problem of [...refusals, ...problems]) complain(`error: ${problem}`);
   if (refusals.length > 0) {
     return {
       exitCode: exitCodes.notDone,
       document: plan,
-      text: "Nothing is sent while that is so.",
+      text: "Nothing is sent until these errors are fixed.",
     };
   }
   if (devices === "any" && options.device.length > 0) {
     say("Each --device is allowed already, as any is; --no-any-device allows no others.");
   }
-  const ending = problems.length === 0 ? exitCodes.done : exitCodes.notDone;
-  const founderSigns = await founderSignsBy(rpc, deployment.founder, {
+  const exitCode = problems.length === 0 ? exitCodes.done : exitCodes.notDone;
+  const founderSigns = await findFounderSigner(rpc, deployment.founder, {
     options,
     signer: signer?.address ?? null,
   });
   const voter = { deployment, rpc: rpcUrl, founderSigns };
-  const { forVotes, others, proposal } = shareOut(voter, steps);
-  const shown = planText(steps, price);
+  const { forVotes, others, proposal } = splitStepsBySender(voter, steps);
+  const planSummary = formatPlan(steps, price);
   if (dryRun) {
     const more = deployment.creation === undefined ? proposal : [addressText];
-    return { exitCode: ending, document: plan, text: [shown, ...later, ...more].join("\n") };
+    return { exitCode, document: plan, text: [planSummary, ...later, ...more].join("\n") };
   }
-  say(shown);
+  say(planSummary);
   const own = filterSendable(steps, signer);
   if (own.length > 0 && !options.yes) {
-    const question = `Send ${own.length} of these ${steps.length}, for at most ${etherText(sumOf(own, price))}?`;
+    const question = `Send ${own.length} of these ${steps.length}, for at most ${formatEther(totalCost(own, price))}?`;
     const text = "Nothing was sent.";
     if (!(await confirm(question))) return { exitCode: exitCodes.notDone, document: plan, text };
   }
 
   // Written before anything is sent: after an interruption, this file leads back to the contract.
-  await noteDown(dir, settled);
+  await saveDeployment(dir, settled);
   const app = toApp(deployment, contract, composeHashes);
   // The blocks of a development chain become final only if somebody mines more.
   const waits = options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
   const viewBefore = waits ? await readKmsView(rpc, app, "latest") : null;
   const left = [...(await sendSteps(rpc, others, { signer, tell: say })), ...forVotes];
-  const isThere = isDeployed || signer !== null;
+  const contractExists = isDeployed || signer !== null;
   // It is created once: even if an endpoint does not show it one day, it must not be created again.
-  if (isThere) await writeDeployment(dir, { ...deployment, creation: undefined });
+  if (contractExists) await writeDeployment(dir, { ...deployment, creation: undefined });
   const afterSending = (error: unknown): never => {
     const done = `${own.length} transactions for ${contract} are mined, and then: ${reasonOf(error)}`;
-    throw new Error(`${done}; the same command goes on, and sends nothing twice`, { cause: error });
+    throw new Error(`${done}; run the same command to continue; it sends nothing twice`, {
+      cause: error,
+    });
   };
-  const isFinal = !waits || (await becomesFinal(rpc, app, viewBefore).catch(afterSending));
-  const { membership } = await readChain(rpc, wanted, { isDeployed: isThere, owner }).catch(
+  const isFinal = !waits || (await waitUntilFinal(rpc, app, viewBefore).catch(afterSending));
+  const { membership } = await readChain(rpc, wanted, { isDeployed: contractExists, owner }).catch(
     afterSending,
   );
   const after = { ...voter, dir, deployment, unknown, membership };
   return {
-    exitCode: left.length === 0 && isFinal ? ending : exitCodes.notDone,
-    document: { ...plan, left: stepsOf(left, price), members: membersOf(after) },
-    text: [nextText(after), ...later, ...proposal].join("\n"),
+    exitCode: left.length === 0 && isFinal ? exitCode : exitCodes.notDone,
+    document: { ...plan, left: stepsToJson(left, price), members: membersToJson(after) },
+    text: [formatNextSteps(after), ...later, ...proposal].join("\n"),
   };
 }
 
 /** Waits for what this run has changed, and for earlier changes unless the endpoint shows that they are final. */
-async function becomesFinal(rpc: Endpoint, app: App, viewBefore: string | null): Promise<boolean> {
+async function waitUntilFinal(
+  rpc: Endpoint,
+  app: App,
+  viewBefore: string | null,
+): Promise<boolean> {
   const view = await readKmsView(rpc, app, "latest");
   if (view === viewBefore) {
     const final = await readKmsView(rpc, app, "finalized").catch((error: unknown) => {
@@ -163,8 +169,8 @@ async function becomesFinal(rpc: Endpoint, app: App, viewBefore: string | null):
   return problem === null;
 }
 
-/** @returns the founder's way to sign; null: not known */
-async function founderSignsBy(
+/** @returns how the founder signs; null: unknown */
+async function findFounderSigner(
   rpc: Endpoint,
   founder: Address | null,
   { options, signer }: { readonly options: DeployOptions; readonly signer: Address | null },
@@ -172,28 +178,30 @@ async function founderSignsBy(
   if (founder === null) return null;
   if (signer === founder) return options;
   // This holds in a rehearsal, where nobody has keystores.
-  const isHeld = options.unlocked !== undefined && (await chainSignsFor(rpc, founder));
+  const isHeld = options.unlocked !== undefined && (await isUnlocked(rpc, founder));
   return isHeld ? { unlocked: founder } : null;
 }
 
-async function noteDown(
+async function saveDeployment(
   dir: string,
   { deployment, appCompose, before }: ResolvedOptions,
 ): Promise<void> {
   await writeDeployment(dir, deployment);
   await writeFiles(dir, deployment, appCompose, before);
-  for (const secret of secretsIn(deployment.values)) complain(`warning: ${secret}`);
+  for (const secret of findSecrets(deployment.values)) complain(`warning: ${secret}`);
 }
 
-/** Wei for each node's wallet. More than a node may bid for a transaction is up to the user. */
-function fundsFor(values: ClusterValues, gasPrice: bigint): bigint {
+/**
+ * Wei for each node's wallet. The default is capped at a node's maximum cost per transaction; --fund can exceed that.
+ */
+function defaultFunds(values: ClusterValues, gasPrice: bigint): bigint {
   const { ANCHOR_EVERY_MS = "" } = values;
   const enough = gasPrice * walletGas(fundedDays, Number(ANCHOR_EVERY_MS) || null);
   const most = transactionCostMax(values);
   if (enough <= most) return enough;
-  const [given, wanted] = [etherText(most), etherText(enough)];
+  const [capped, wanted] = [formatEther(most), formatEther(enough)];
   complain(
-    `warning: wallets get ${given}; ${fundedDays} days take ${wanted}: --fund says how much`,
+    `warning: wallets get ${capped}; ${fundedDays} days take ${wanted}: set the amount with --fund`,
   );
   return most;
 }

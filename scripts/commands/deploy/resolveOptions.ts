@@ -1,4 +1,4 @@
-/** Settles what to deploy, from the folder, the options, the chain, and the nodes' answers. */
+/** Determines what to deploy, from the folder, the options, the chain, and the nodes' responses. */
 import * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { factory } from "../../contracts/factory.ts";
@@ -14,7 +14,7 @@ import {
 import { type AppCompose, buildAppCompose } from "../../operations/deploy/files.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
-import { registeredMembers } from "../../operations/deploy/running.ts";
+import { fetchRegisteredMembers } from "../../operations/deploy/running.ts";
 import { hasCode } from "../../operations/deploy/sendSteps.ts";
 import { findWallets } from "../../operations/deploy/wallets.ts";
 
@@ -25,7 +25,7 @@ export type ResolvedOptions = {
   readonly isDeployed: boolean;
   /** null: the folder had no deployment. */
   readonly before: Deployment | null;
-  /** Why members' wallets could not be asked for, by the members' names. */
+  /** Why a member's wallet could not be fetched, by member name. */
   readonly unknown: Readonly<Record<string, string>>;
 };
 
@@ -42,36 +42,36 @@ export async function resolveOptions(
   const chainId = await viemAt(rpc).getChainId();
   const before = await readDeployment(dir);
   const decided = chooseDeployment(before, options, chainId);
-  const { isDeployed, ...place } = await placeOf(rpc, decided, options, payer);
+  const { isDeployed, ...location } = await locateContract(rpc, decided, options, payer);
   const known =
     before === null && isDeployed
-      ? await registeredMembers(rpc, place.contract, decided.members)
+      ? await fetchRegisteredMembers(rpc, location.contract, decided.members)
       : decided.members;
-  const recorded = { ...decided, ...place, members: known };
+  const recorded = { ...decided, ...location, members: known };
   const wanted = { ...recorded.instances, ...member };
   const { members, unknown } = await findWallets(dir, recorded, wanted);
-  const silent = Object.entries(wanted).filter(([name]) => name in unknown);
+  const unreachable = Object.entries(wanted).filter(([name]) => name in unknown);
   const appCompose = await buildAppCompose(record, recorded);
   const deployment = {
     ...recorded,
     members,
-    lost: lostOf(recorded, members),
-    instances: Object.fromEntries(silent),
+    lost: findLostWallets(recorded, members),
+    instances: Object.fromEntries(unreachable),
     composeHashes: union(decided.composeHashes, [appCompose.hash, ...composeHash]),
   };
   return { deployment, appCompose, isDeployed, before, unknown };
 }
 
-type Place = Pick<ResolvedOptions, "isDeployed"> &
+type ContractLocation = Pick<ResolvedOptions, "isDeployed"> &
   Pick<ResolvedOptions["deployment"], "contract" | "creation">;
 
 /** The address of the contract, even before it exists: it follows from the arguments of its creation. */
-async function placeOf(
+async function locateContract(
   rpc: Endpoint,
   { contract, creation, kms, members }: Deployment,
   options: DeployOptions,
   payer: Address | null,
-): Promise<Place> {
+): Promise<ContractLocation> {
   if (contract !== null && (await hasCode(rpc, contract))) {
     return { contract, creation: undefined, isDeployed: true };
   }
@@ -99,8 +99,11 @@ async function placeOf(
   return { contract: next, creation: made, isDeployed: false };
 }
 
-/** A member with another wallet than before has lost the disk with the old one, which still counts. */
-function lostOf({ members: before, lost }: Deployment, now: Deployment["members"]): Address[] {
+/** A member whose wallet changed has lost the disk with the old wallet, which still counts as a member. */
+function findLostWallets(
+  { members: before, lost }: Deployment,
+  now: Deployment["members"],
+): Address[] {
   const replaced = Object.entries(before).flatMap(([name, wallet]) =>
     wallet === null || wallet === now[name] ? [] : [wallet],
   );

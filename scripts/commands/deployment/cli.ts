@@ -3,13 +3,18 @@ import type { Command } from "commander";
 import { address, tokenOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import type { Where } from "../../operations/deployments/open.ts";
-import { type Given, type Port, readPort, withSpec } from "../../operations/deployments/wanted.ts";
+import {
+  addSpecOptions,
+  type Port,
+  readPort,
+  type SpecOptions,
+} from "../../operations/deployments/wanted.ts";
 import type { Standards } from "../../operations/verify/options.ts";
 import { withClusterOptions } from "../../target/options.ts";
 import { type GivenStandards, standardsOf, withStandards } from "../verify/cli.ts";
 
 type Named = { readonly name: string };
-type Awaited = Named & { readonly timeout: number };
+type WithTimeout = Named & { readonly timeout: number };
 export type Task =
   | { readonly kind: "list" | "members" | "volumes" }
   | ({ readonly kind: "show" | "events" | "versions" | "stats" } & Named)
@@ -20,15 +25,15 @@ export type Task =
       readonly follow?: boolean;
     } & Named)
   | ({ readonly kind: "forward"; readonly port?: Port } & Named)
-  | ({ readonly kind: "rollback"; readonly to?: number } & Awaited)
-  | ({ readonly kind: "remove"; readonly volumes?: boolean } & Awaited)
+  | ({ readonly kind: "rollback"; readonly to?: number } & WithTimeout)
+  | ({ readonly kind: "remove"; readonly volumes?: boolean } & WithTimeout)
   | ({
       readonly kind: "remove-volume";
       readonly ids: readonly string[];
       readonly force?: boolean;
-    } & Awaited)
-  | ({ readonly kind: "scale"; readonly replicas: number } & Awaited)
-  | { readonly kind: "plan" | "diff"; readonly image?: string; readonly given: Given }
+    } & WithTimeout)
+  | ({ readonly kind: "scale"; readonly replicas: number } & WithTimeout)
+  | { readonly kind: "plan" | "diff"; readonly image?: string; readonly given: SpecOptions }
   | { readonly kind: "book"; readonly owner?: string; readonly key: string }
   | ({ readonly kind: "evidence"; readonly standards: Standards } & Named);
 
@@ -52,7 +57,7 @@ const notes = `
 
 ${noExec}
 
-With permissions on, pass the --token that \`login\` prints. Members that speak TLS are reached by \`connect\`.
+With permissions on, pass the --token that \`login\` prints. Reach members that use TLS through \`connect\`.
 `;
 
 const usage = {
@@ -60,41 +65,44 @@ const usage = {
   description: "Shows and changes the containers that run on a cluster's members.",
   notes,
   examples: [
-    ["deployment list", "of the cluster on this machine"],
-    ["deployment scale web 5", "waits until they are healthy"],
-    ["deployment forward web", "one address here, wherever its replicas are"],
-    ["deployment rollback web", "to the last version before this one that was healthy"],
-    ["deployment rollback web --to 3", "to one that `versions` lists"],
-    ["deployment logs web --follow", "what its replicas print, until Ctrl-C"],
+    ["deployment list", "lists the local cluster's deployments"],
+    ["deployment scale web 5", "scales to five replicas, and waits until they are healthy"],
+    ["deployment forward web", "forwards a local port to its replicas"],
+    ["deployment rollback web", "restores the previous healthy version"],
+    ["deployment rollback web --to 3", "restores a version that `versions` lists"],
+    ["deployment logs web --follow", "streams its replicas' logs until Ctrl-C"],
     ["deployment diff --file web.json", "exits with 1 if `run` would change anything"],
-    ["deployment evidence web --root dev", "whether images and settings are as wanted"],
-    ["deployment book --owner 0x…", "has that DAO say what runs"],
+    [
+      "deployment evidence web --root dev",
+      "verifies that images and settings match the specification",
+    ],
+    ["deployment book --owner 0x…", "lets that DAO control what runs"],
   ],
-  ends: ["done, or all is as it should be", "it failed, or it is not"],
+  ends: ["done, or the check passed", "the command or the check failed"],
 } as const;
 
-type Decide = (task: Task) => void;
+type OnTask = (task: Task) => void;
 
-function named(deployment: Command, verb: string, about: string): Command {
+function addNamedCommand(deployment: Command, verb: string, about: string): Command {
   return deployment.command(verb).description(about).argument("<name>", "the deployment's name");
 }
 
-function addLooks(deployment: Command, decide: Decide): void {
+function addReadCommands(deployment: Command, onTask: OnTask): void {
   const table = (kind: "list" | "members" | "volumes", about: string) =>
     deployment
       .command(kind)
       .description(about)
-      .action(() => decide({ kind }));
+      .action(() => onTask({ kind }));
   table("list", "list deployments and their health");
-  table("members", "list members with their free room and their containers");
+  table("members", "list members with their free capacity and their containers");
   table("volumes", "list volumes, also those of removed deployments");
-  const look = (kind: "show" | "events" | "versions" | "stats", about: string) =>
-    named(deployment, kind, about).action((name: string) => decide({ kind, name }));
-  look("show", "show the replicas, where they run, and their state");
-  look("events", "show a deployment's history");
-  look("versions", "list its last ten healthy versions, and what each changed");
-  look("stats", "show the processor and memory that each replica uses");
-  named(deployment, "logs", "what its replicas printed last")
+  const addReadCommand = (kind: "show" | "events" | "versions" | "stats", about: string) =>
+    addNamedCommand(deployment, kind, about).action((name: string) => onTask({ kind, name }));
+  addReadCommand("show", "show the replicas, where they run, and their state");
+  addReadCommand("events", "show a deployment's history");
+  addReadCommand("versions", "list its last ten healthy versions, and what each changed");
+  addReadCommand("stats", "show each replica's CPU and memory usage");
+  addNamedCommand(deployment, "logs", "show the replicas' latest logs")
     .option(
       "--tail <lines>",
       "how many lines of each replica",
@@ -102,80 +110,92 @@ function addLooks(deployment: Command, decide: Decide): void {
       100,
     )
     .option("--replica <id>", "only this replica")
-    .option("-f, --follow", "go on with what they print, until Ctrl-C")
-    .action((name: string, given: { tail: number }) => decide({ kind: "logs", name, ...given }));
+    .option("-f, --follow", "stream new output until Ctrl-C")
+    .action((name: string, options: { tail: number }) =>
+      onTask({ kind: "logs", name, ...options }),
+    );
   deployment
     .command("exec", { hidden: true })
     .description(noExec)
-    .argument("[anything...]", "it is not run")
+    .argument("[anything...]", "ignored")
     .allowUnknownOption()
     .action(() => {
       throw new UsageError(noExec);
     });
 }
 
-function addChanges(deployment: Command, decide: Decide): void {
+function addWriteCommands(deployment: Command, onTask: OnTask): void {
   type Timeout = { readonly timeout: number };
-  const awaited = (verb: string, about: string) => withTimeout(named(deployment, verb, about));
-  awaited("rollback", "go back to the last healthy version before this one; later fronts stay")
-    .option("--to <version>", "or to this one, as `versions` lists it", (text) =>
+  const addWaitingCommand = (verb: string, about: string) =>
+    withTimeout(addNamedCommand(deployment, verb, about));
+  addWaitingCommand(
+    "rollback",
+    "restore the previous healthy version; fronts added since then stay",
+  )
+    .option("--to <version>", "the version to restore, as `versions` lists it", (text) =>
       wholeNumber(text, 1, 999_999_999),
     )
-    .action((name: string, given: Timeout) => decide({ kind: "rollback", name, ...given }));
-  awaited("remove", "end it, and leave nothing behind but its volumes")
+    .action((name: string, options: Timeout) => onTask({ kind: "rollback", name, ...options }));
+  addWaitingCommand("remove", "remove a deployment, but keep its volumes")
     .option("--volumes", "delete its volumes and their data too")
-    .action((name: string, given: Timeout) => decide({ kind: "remove", name, ...given }));
-  awaited(
+    .action((name: string, options: Timeout) => onTask({ kind: "remove", name, ...options }));
+  addWaitingCommand(
     "remove-volume",
     "delete volumes and their data; a replica that needs one gets an unused or empty one",
   )
-    .argument("<volumes...>", "as `volumes` lists them")
-    .option("--force", "also if a replica uses it, which is then replaced")
-    .action((name: string, ids: string[], given: Timeout) =>
-      decide({ kind: "remove-volume", name, ids, ...given }),
+    .argument("<volumes...>", "volume ids, as `volumes` lists them")
+    .option("--force", "delete a volume even if it is in use; its replica is replaced")
+    .action((name: string, ids: string[], options: Timeout) =>
+      onTask({ kind: "remove-volume", name, ids, ...options }),
     );
-  awaited("scale", "change the number of replicas")
-    .argument("<replicas>", "how many", (text) => wholeNumber(text, 0, 100))
+  addWaitingCommand("scale", "change the number of replicas")
+    .argument("<replicas>", "the number of replicas", (text) => wholeNumber(text, 0, 100))
     .action((name: string, replicas: number, { timeout }: Timeout) =>
-      decide({ kind: "scale", name, replicas, timeout }),
+      onTask({ kind: "scale", name, replicas, timeout }),
     );
   const dryRun = (kind: "plan" | "diff", about: string) =>
-    withSpec(deployment.command(kind))
+    addSpecOptions(deployment.command(kind))
       .description(about)
-      .action((image: string | undefined, given: Given) =>
-        decide({ kind, given, ...(image !== undefined && { image }) }),
+      .action((image: string | undefined, options: SpecOptions) =>
+        onTask({ kind, given: options, ...(image !== undefined && { image }) }),
       );
-  dryRun("diff", "which settings `run` with the same options would change");
-  dryRun("plan", "what `run` with the same options would start and stop");
+  dryRun("diff", "show which settings `run` with the same options would change");
+  dryRun("plan", "show what `run` with the same options would start and stop");
 }
 
-export function command(decide: Decide = () => undefined): Command {
+export function command(onTask: OnTask = () => undefined): Command {
   const deployment = withCluster(newCommand(usage));
-  addLooks(deployment, decide);
-  addChanges(deployment, decide);
-  named(deployment, "forward", "have one address here that leads to healthy replicas, until Ctrl-C")
-    .option("--port <port>", "8080:8000 for 8080 here, 8000 there (default: its first)", readPort)
-    .action((name: string, given: { port?: Port }) => decide({ kind: "forward", name, ...given }));
+  addReadCommands(deployment, onTask);
+  addWriteCommands(deployment, onTask);
+  addNamedCommand(deployment, "forward", "forward a local port to healthy replicas until Ctrl-C")
+    .option(
+      "--port <port>",
+      "LOCAL:REMOTE, such as 8080:8000 (default: the deployment's first port)",
+      readPort,
+    )
+    .action((name: string, options: { port?: Port }) =>
+      onTask({ kind: "forward", name, ...options }),
+    );
   withStandards(
-    named(deployment, "evidence", "compare what the members run with the specification"),
-  ).action((name: string, given: GivenStandards) =>
-    decide({ kind: "evidence", name, standards: standardsOf(given) }),
+    addNamedCommand(deployment, "evidence", "compare what the members run with the specification"),
+  ).action((name: string, options: GivenStandards) =>
+    onTask({ kind: "evidence", name, standards: standardsOf(options) }),
   );
   deployment
     .command("book")
-    .description("have a contract's owner say what runs, such as a DAO's timelock or a multisig")
+    .description("let a contract's owner control what runs, such as a DAO's timelock or a multisig")
     .option(
       "--owner <address>",
       "the only account that may deploy (default: the cluster's owner)",
       address,
     )
-    .option("--key <file>", "the payer's private key; created if there is none", "creator.key")
-    .action((given: { owner?: string; key: string }) => decide({ kind: "book", ...given }));
+    .option("--key <file>", "the payer's private key; created if missing", "creator.key")
+    .action((options: { owner?: string; key: string }) => onTask({ kind: "book", ...options }));
   return deployment;
 }
 
 export type DeployImageOptions = Where &
-  Given & { readonly image?: string; readonly timeout: number };
+  SpecOptions & { readonly image?: string; readonly timeout: number };
 
 export function parseImageOptions(args: readonly string[]): DeployImageOptions {
   const deploy = imageCommand().parse(args, { from: "user" });
@@ -192,7 +212,7 @@ Each service becomes a deployment, and may have: image, command, entrypoint, env
 tmpfs, healthcheck, restart (default: always), stop_grace_period, depends_on (the order of this command), cap_add,
 cap_drop, network_mode: none, scale, cpus, mem_limit, deploy.replicas and deploy.resources.limits. Any other key is
 refused by name. Unlike under Compose, the root file system is read-only, and limits default to 0.5 CPUs and 256 MB.
-Services do not find each other by their Compose names. Those that leave the file keep running until
+Services do not find each other by their Compose names. Services deleted from the file keep running until
 you remove them.`;
 
 /** `run IMAGE` */
@@ -201,22 +221,22 @@ export function imageCommand(): Command {
     name: "run",
     description:
       "Runs a container on the members of a cluster, and waits until it is healthy. An existing deployment of that name is " +
-      "changed, one replica after the other, and keeps the settings that you leave out.",
+      "updated one replica at a time, and keeps the settings that you leave out.",
     notes: `With permissions on, pass a login token in --token. Use --file for settings without an option.\n${composeNotes}`,
     examples: [
-      ["run nginx@sha256:… --replicas 3", "one on each of three members"],
-      ["run web:1 --port 8080:8000 --health http:8000/", "at port 8080 of its members"],
-      ["run web:1 --secret API_KEY", "with this shell's API_KEY, for it alone"],
-      ["run db:1 --volume data:/var/lib/db", "with a folder that outlasts it"],
-      ["run migrate:1 --restart never", "a task that runs once, to its end"],
-      ["run --file web.json", "with a whole specification"],
+      ["run nginx@sha256:… --replicas 3", "runs one replica on each of three members"],
+      ["run web:1 --port 8080:8000 --health http:8000/", "publishes port 8080 on its members"],
+      ["run web:1 --secret API_KEY", "passes this shell's API_KEY as a secret"],
+      ["run db:1 --volume data:/var/lib/db", "mounts a persistent volume"],
+      ["run migrate:1 --restart never", "runs a task once, to completion"],
+      ["run --file web.json", "reads the specification from a file"],
     ],
     ends: [
-      "all replicas are healthy, or have done what they run once for",
-      "they are not, and why",
+      "all replicas are healthy, or the task has completed",
+      "a replica is unhealthy or failed",
     ],
   });
-  return withTimeout(withCluster(withSpec(deploy)));
+  return withTimeout(withCluster(addSpecOptions(deploy)));
 }
 
 function withCluster(command: Command): Command {

@@ -1,4 +1,6 @@
-/** `doctor` as a program of its own, for a container beside a node's in its CVM. Its path is in people's commands. */
+/**
+ * The standalone entry point of `doctor`, for a container beside a node in its CVM. Users' commands depend on its path.
+ */
 import { exitCodeOf } from "../../lib/command.ts";
 import { flushed } from "../../lib/terminal.ts";
 import { main } from "./main.ts";

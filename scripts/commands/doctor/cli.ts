@@ -22,17 +22,22 @@ export function command(): Command {
     name: "doctor",
     description:
       "Checks everything that a cluster depends on, and suggests a remedy for each failed check. " +
-      "With a node's environment, as inside a CVM, it asks the guest agent and the container engine too.",
+      "With a node's environment, as inside a CVM, it also checks the guest agent and the container engine.",
     notes: "If a local cluster has a database, name it in DATABASE_URL.",
     examples: [
-      ["doctor", "at the cluster that `deploy` keeps in deployment/, or else at the local one"],
-      ["doctor --wait", "once Phala Cloud's KMS sees the last change"],
-      ["doctor --json", "for programs"],
+      ["doctor", "checks the cluster in deployment/, or else the local one"],
+      ["doctor --wait", "first waits until Phala Cloud's KMS sees the last change"],
+      ["doctor --json", "prints JSON"],
     ],
     ends: ["no check failed", "a check failed"],
   });
   return withLocalOptions(doctor)
-    .option("--dir <folder>", "of the deployment", folder, "deployment")
-    .option("--wait", "first waits until changes on the chain are final: some 20 minutes", false)
-    .option("--timeout <seconds>", "for each answer", (text) => wholeNumber(text, 1, 600), 10);
+    .option("--dir <folder>", "the folder written by `deploy`", folder, "deployment")
+    .option("--wait", "first wait until changes on the chain are final, about 20 minutes", false)
+    .option(
+      "--timeout <seconds>",
+      "how long to wait for each response",
+      (text) => wholeNumber(text, 1, 600),
+      10,
+    );
 }

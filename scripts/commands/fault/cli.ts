@@ -7,12 +7,14 @@ import { newCommand } from "../../lib/command.ts";
 import { withLocalOptions } from "../../target/options.ts";
 import {
   addChainCommands,
-  addLeverCommands,
+  addInjectionCommands,
   addNodeCommands,
   addOtherCommands,
 } from "./commands.ts";
 
-type Parsed = Pick<FaultOptions, "dataDir" | "wait" | "timeout"> & { readonly compose?: string };
+type ParsedOptions = Pick<FaultOptions, "dataDir" | "wait" | "timeout"> & {
+  readonly compose?: string;
+};
 
 const timeoutSecondsMax = 3_600;
 
@@ -27,22 +29,22 @@ const examples = [
   ["fault heal", "undoes all faults"],
   ["fault pause 2", "freezes node2"],
   ["fault resume", "unfreezes it"],
-  ["fault save 3", "keep node3's disk, let it go on,"],
-  ["fault rollback 3", "and put it back to that moment"],
+  ["fault save 3", "saves a copy of node3's disk"],
+  ["fault rollback 3", "restarts node3 from that copy"],
   ["fault handover 2", "the leader hands over to node2"],
-  ["fault chain delay 12", "a block every 12 s"],
+  ["fault chain delay 12", "mines a block every 12 s"],
   ["fault chain reorg 3", "replaces the last three blocks"],
   ["fault agent stop 1", "makes node1's guest agent unreachable"],
-  ["start --faults", "on Linux, for the following:"],
-  ["fault partition leader", "the others elect another one"],
-  ["fault partition 1 --one-way", "node1 hears the others, and is not heard"],
-  ["fault partition 1 --from 3", "only the link between these two is cut"],
-  ["fault partition 2 --from 1 --stay", "and one more"],
-  ["fault slow 1 200", "200 ms more each way; lossy 1 10: 10 % lost"],
-  ["fault clone 2", "a second node2, on a copy of its disk"],
-  ["fault clock leader -30m", "its wall clock is half an hour behind"],
-  ["fault lies 2 leader", "node2's RPC endpoint names another leader"],
-  ["fault rpc 2 hangs", "or never answers"],
+  ["start --faults", "needed for the examples below (Linux only)"],
+  ["fault partition leader", "the others elect a new leader"],
+  ["fault partition 1 --one-way", "node1 can receive but not send"],
+  ["fault partition 1 --from 3", "cuts only the link between node1 and node3"],
+  ["fault partition 2 --from 1 --stay", "cuts another link as well"],
+  ["fault slow 1 200", "adds 200 ms each way; `lossy 1 10` drops 10%"],
+  ["fault clone 2", "starts a second node2 on a copy of its disk"],
+  ["fault clock leader -30m", "sets its wall clock back by 30 minutes"],
+  ["fault lies 2 leader", "node2's RPC endpoint reports a false leader"],
+  ["fault rpc 2 hangs", "node2's RPC endpoint never responds"],
 ] as const;
 
 /** @throws UsageError; HelpWanted for `--help` */
@@ -53,12 +55,12 @@ export function parseFaultOptions(args: readonly string[]): FaultOptions {
   });
   fault.parse(args, { from: "user" });
   if (action === null) throw fault.error("error: expected a command; see --help");
-  const { compose = null, ...rest } = fault.opts<Parsed>();
+  const { compose = null, ...rest } = fault.opts<ParsedOptions>();
   const dataDirIsDefault = fault.getOptionValueSource("dataDir") === "default";
   return { ...rest, project: compose, dataDirIsDefault, action };
 }
 
-export function command(decide: (action: Action) => void = () => undefined): Command {
+export function command(onAction: (action: Action) => void = () => undefined): Command {
   const fault = newCommand({
     name: "fault",
     description: "Injects one fault into a running cluster.",
@@ -69,13 +71,13 @@ export function command(decide: (action: Action) => void = () => undefined): Com
   withLocalOptions(fault)
     .addOption(new Option("--no-wait", "do not wait until the cluster has reacted"))
     .addOption(
-      new Option("--timeout <seconds>", "how long to wait for that")
+      new Option("--timeout <seconds>", "how long to wait for the cluster to react")
         .argParser((text) => wholeNumber(text, 1, timeoutSecondsMax))
         .default(60),
     );
-  addNodeCommands(fault, decide);
-  addLeverCommands(fault, decide);
-  addChainCommands(fault, decide);
-  addOtherCommands(fault, decide);
+  addNodeCommands(fault, onAction);
+  addInjectionCommands(fault, onAction);
+  addChainCommands(fault, onAction);
+  addOtherCommands(fault, onAction);
   return fault;
 }

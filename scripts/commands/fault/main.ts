@@ -22,31 +22,31 @@ export async function main(args: readonly string[]): Promise<Result> {
   // All printed times count from the start of the fault.
   let faultMs = Date.now();
   const timed = (line: string) => `${elapsed(Date.now() - faultMs)} ${line}`;
-  const tell = (line: string) => {
+  const logStep = (line: string) => {
     steps.push(line);
     say(timed(line));
   };
-  const cluster = await openCluster(options, tell);
+  const cluster = await openCluster(options, logStep);
   // `heal` expects a broken cluster, and should not wait for it to recover.
   const before = await (action.kind === "heal"
-    ? cluster.look()
-    : observeStartingState(cluster.look));
+    ? cluster.observe()
+    : observeStartingState(cluster.observe));
   faultMs = Date.now();
-  const expected = await carryOut(action, { cluster, before, say: tell });
+  const expected = await carryOut(action, { cluster, before, say: logStep });
   const { note } = expected;
   if (note !== null) say(timed(note));
   const fault = { fault: action, steps, note, before };
   if (!wait) {
-    const after = await cluster.look();
+    const after = await cluster.observe();
     const text = `\n${comparisonTable(before, after)}\n`;
     return { exitCode: exitCodes.done, document: { ...fault, after }, text };
   }
 
   const watching = new AbortController();
   const newLeader = watchForNewLeader(before, faultMs, watching.signal);
-  const { after, missing } = await reaction(
-    cluster.look,
-    (seen) => findMissing(seen, { action, expected, cluster }),
+  const { after, missing } = await waitForReaction(
+    cluster.observe,
+    (observation) => findMissing(observation, { action, expected, cluster }),
     timeout * 1_000,
   ).finally(() => watching.abort());
   const settledMs = Date.now() - faultMs;
@@ -71,33 +71,35 @@ export async function main(args: readonly string[]): Promise<Result> {
 type Goal = { readonly action: Action; readonly expected: Expected; readonly cluster: Breakable };
 
 async function findMissing(
-  seen: Observation,
+  observation: Observation,
   { action, expected, cluster }: Goal,
 ): Promise<string | null> {
-  const missing = missingIn(seen, expected);
+  const missing = missingIn(observation, expected);
   if (missing !== null || action.kind !== "take-back") return missing;
-  return outdatedIn(seen, (await cluster.chain.mandates()).at(-1) ?? 0);
+  return outdatedIn(observation, (await cluster.chain.mandates()).at(-1) ?? 0);
 }
 
-/** A look at containers starts four programs. Between two looks only the nodes are asked, until they seem settled. */
-const lookEveryMs = 1_000;
+/**
+ * Inspecting containers starts four programs. Between inspections only the nodes are polled, until they seem settled.
+ */
+const inspectIntervalMs = 1_000;
 
-/** @returns what was seen last, and what was still missing then */
-async function reaction(
-  look: () => Promise<Observation>,
-  missingFrom: (seen: Observation) => Promise<string | null>,
+/** @returns the last observation, and what was still missing from it */
+async function waitForReaction(
+  observe: () => Promise<Observation>,
+  missingFrom: (observation: Observation) => Promise<string | null>,
   timeoutMs: number,
 ) {
-  let after = await look();
+  let after = await observe();
   let missing = await missingFrom(after);
-  let lookedMs = performance.now();
+  let inspectedAtMs = performance.now();
   await becomes(async () => {
-    if (performance.now() - lookedMs < lookEveryMs) {
+    if (performance.now() - inspectedAtMs < inspectIntervalMs) {
       const nodes = await Promise.all(after.nodes.map(observeNode));
       if ((await missingFrom({ ...after, nodes })) !== null) return false;
     }
-    after = await look();
-    lookedMs = performance.now();
+    after = await observe();
+    inspectedAtMs = performance.now();
     missing = await missingFrom(after);
     return missing === null;
   }, timeoutMs);

@@ -1,4 +1,4 @@
-/** Shows proposals, settings and accounts as the chain has them: no cluster is asked. */
+/** Shows proposals, settings and accounts. It reads only the chain, not the cluster. */
 import * as AbiFunction from "ox/AbiFunction";
 import {
   clusterGovernorAbi,
@@ -13,25 +13,25 @@ import { readGovernanceAddresses } from "../../contracts/governance.ts";
 import { legacyMembershipAbi } from "../../contracts/legacyMembershipAbi.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { etherText } from "../../operations/deploy/report.ts";
-import { mine, placeOf } from "../../operations/governance/act.ts";
+import { formatEther } from "../../operations/deploy/report.ts";
+import { mine, resolveGovernance } from "../../operations/governance/act.ts";
 import {
   type Address,
-  ask,
-  chainTime,
-  type Governed,
-  lengthText,
-  tokensText,
+  formatDuration,
+  formatTokens,
+  type GovernanceContext,
+  readChainTime,
+  readView,
 } from "../../operations/governance/ask.ts";
 import {
   type Call,
+  findProposalByPrefix,
+  listProposals,
   type Proposal,
-  phaseOf,
-  proposalBy,
-  proposalsOf,
+  readPhase,
 } from "../../operations/governance/proposals.ts";
 import type { Place } from "../../operations/jobs/open.ts";
-import type { Look } from "./cli.ts";
+import type { GovernanceQuery } from "./cli.ts";
 
 const views = {
   votes: AbiFunction.fromAbi(clusterGovernorAbi, "proposalVotes"),
@@ -53,31 +53,33 @@ const callable = [
 const idDigits = 12;
 
 /** @throws UsageError, ChangeError; Error if there is no such thing */
-export async function look(
+export async function showGovernance(
   where: Place,
-  { look, governance }: { readonly look: Look; readonly governance?: string },
+  { look, governance }: { readonly look: GovernanceQuery; readonly governance?: string },
 ): Promise<Result> {
-  const { rpc, address } = await placeOf(where, governance);
+  const { rpc, address } = await resolveGovernance(where, governance);
   if (where.rpc === undefined) await mine(rpc);
   const at = { rpc, parts: await readGovernanceAddresses(rpc, address) };
-  if (look.kind === "list") return await list(at);
+  if (look.kind === "list") return await showOverview(at);
   const { what } = look;
   if (what.startsWith("0x")) return await showAccount(what as Address, at);
-  return await showProposal(await proposalBy(what, at), at);
+  return await showProposal(await findProposalByPrefix(what, at), at);
 }
 
-async function list(at: Governed): Promise<Result> {
+async function showOverview(at: GovernanceContext): Promise<Result> {
   const { rpc, parts } = at;
-  const now = await chainTime(rpc);
-  const proposals = await Promise.all((await proposalsOf(at)).map((one) => standingOf(one, at)));
-  const named = await ask(rpc, parts.clusterparams, views.parameters);
+  const now = await readChainTime(rpc);
+  const proposals = await Promise.all(
+    (await listProposals(at)).map((one) => readProposalStatus(one, at)),
+  );
+  const named = await readView(rpc, parts.clusterparams, views.parameters);
   const parameters = named.map(({ name, its: bounded }) => ({ name, ...bounded }));
-  const supply = await ask(rpc, parts.clustertoken, views.supply);
-  const staked = await ask(rpc, parts.staking, views.staked);
+  const supply = await readView(rpc, parts.clustertoken, views.supply);
+  const staked = await readView(rpc, parts.staking, views.staked);
   const rows = proposals.map((proposal) => [
     `  ${proposal.id.slice(0, idDigits)}`,
-    `${proposal.phase}${timeText(proposal, now)}`,
-    votesText(proposal),
+    `${proposal.phase}${formatTime(proposal, now)}`,
+    formatVotes(proposal),
     printable(proposal.description),
   ]);
   const numbers = parameters.map(({ name, value, least, most }) => [
@@ -89,69 +91,69 @@ async function list(at: Governed): Promise<Result> {
     ...columns(rows),
     "Parameters:",
     ...columns(numbers),
-    `Staked are ${tokensText(staked)} of ${tokensText(supply)} tokens.`,
+    `${formatTokens(staked)} of ${formatTokens(supply)} tokens are staked.`,
   ].join("\n");
   return { exitCode: exitCodes.done, document: { proposals, parameters, staked, supply }, text };
 }
 
-async function showProposal(proposal: Proposal, at: Governed): Promise<Result> {
-  const standing = await standingOf(proposal, at);
-  const calls = proposal.calls.map(callText);
+async function showProposal(proposal: Proposal, at: GovernanceContext): Promise<Result> {
+  const status = await readProposalStatus(proposal, at);
+  const calls = proposal.calls.map(formatCall);
   const text = [
-    `Proposal ${standing.id}, by ${standing.proposer}: ${standing.phase}${timeText(standing, await chainTime(at.rpc))}`,
+    `Proposal ${status.id}, by ${status.proposer}: ${status.phase}${formatTime(status, await readChainTime(at.rpc))}`,
     // Each takes one line, whatever was written, so that no text can pass for a call.
-    printable(standing.description),
+    printable(status.description),
     ...calls.map((call) => `  ${printable(call)}`),
-    votesText(standing),
+    formatVotes(status),
   ].join("\n");
-  return { exitCode: exitCodes.done, document: standing, text };
+  return { exitCode: exitCodes.done, document: status, text };
 }
 
-async function showAccount(account: Address, { rpc, parts }: Governed): Promise<Result> {
-  const balance = await ask(rpc, parts.clustertoken, views.balanceOf, account);
-  const { staked, cooling, readyAt } = await ask(rpc, parts.staking, views.stakeOf, account);
-  const votes = await ask(rpc, parts.staking, views.votesOf, account);
-  const rewardWei = await ask(rpc, parts.staking, views.rewardOf, account);
-  const left = Number(readyAt) - (await chainTime(rpc));
-  const when = left > 0 ? `in ${lengthText(left)}` : "now";
+async function showAccount(account: Address, { rpc, parts }: GovernanceContext): Promise<Result> {
+  const balance = await readView(rpc, parts.clustertoken, views.balanceOf, account);
+  const { staked, cooling, readyAt } = await readView(rpc, parts.staking, views.stakeOf, account);
+  const votes = await readView(rpc, parts.staking, views.votesOf, account);
+  const rewardWei = await readView(rpc, parts.staking, views.rewardOf, account);
+  const left = Number(readyAt) - (await readChainTime(rpc));
+  const when = left > 0 ? `in ${formatDuration(left)}` : "now";
   const rows = [
-    ["tokens", tokensText(balance)],
-    ["staked", tokensText(staked)],
-    ["votes", tokensText(votes)],
-    ["reward to claim", etherText(rewardWei)],
-    ...(cooling === 0n ? [] : [["to be withdrawn", `${tokensText(cooling)}, ${when}`]]),
+    ["tokens", formatTokens(balance)],
+    ["staked", formatTokens(staked)],
+    ["votes", formatTokens(votes)],
+    ["reward to claim", formatEther(rewardWei)],
+    ...(cooling === 0n ? [] : [["to be withdrawn", `${formatTokens(cooling)}, ${when}`]]),
   ];
   const document = { account, balance, staked, cooling, readyAt, votes, rewardWei };
   return { exitCode: exitCodes.done, document, text: columns(rows).join("\n") };
 }
 
-type Standing = Awaited<ReturnType<typeof standingOf>>;
+type ProposalStatus = Awaited<ReturnType<typeof readProposalStatus>>;
 
-async function standingOf({ id, ...rest }: Proposal, at: Governed) {
+async function readProposalStatus({ id, ...rest }: Proposal, at: GovernanceContext) {
   const { rpc, parts } = at;
-  const phase = await phaseOf(id, at);
-  const [against, supporting, abstain] = await ask(rpc, parts.governor, views.votes, id);
+  const phase = await readPhase(id, at);
+  const [against, supporting, abstain] = await readView(rpc, parts.governor, views.votes, id);
   // The quorum depends on the stakes when the vote began. Until then the contract has no answer.
-  const hasBegun = rest.startsAt < (await chainTime(rpc));
-  const quorum = hasBegun ? await ask(rpc, parts.governor, views.quorum, rest.startsAt) : null;
+  const hasBegun = rest.startsAt < (await readChainTime(rpc));
+  const quorum = hasBegun ? await readView(rpc, parts.governor, views.quorum, rest.startsAt) : null;
   const votes = { for: supporting, against, abstain };
   return { id: `${id}`, ...rest, phase, votes, quorum };
 }
 
-function timeText({ phase, startsAt, endsAt }: Standing, now: number): string {
-  if (phase === "not open yet") return `, begins in ${lengthText(Math.max(1, startsAt - now))}`;
-  return phase === "open" ? `, ends in ${lengthText(Math.max(1, endsAt - now))}` : "";
+function formatTime({ phase, startsAt, endsAt }: ProposalStatus, now: number): string {
+  if (phase === "not open yet") return `, begins in ${formatDuration(Math.max(1, startsAt - now))}`;
+  return phase === "open" ? `, ends in ${formatDuration(Math.max(1, endsAt - now))}` : "";
 }
 
-function votesText({ votes, quorum }: Standing): string {
-  const sides = Object.entries(votes).map(([side, count]) => `${side} ${tokensText(count)}`);
-  return `${sides.join(", ")}${quorum === null ? "" : `; the quorum is ${tokensText(quorum)}`}`;
+function formatVotes({ votes, quorum }: ProposalStatus): string {
+  const sides = Object.entries(votes).map(([side, count]) => `${side} ${formatTokens(count)}`);
+  return `${sides.join(", ")}${quorum === null ? "" : `; the quorum is ${formatTokens(quorum)}`}`;
 }
 
 /** Such as "0x… setFee(100, 0x…)". An unknown call is shown as it is. */
-function callText({ to, value, data }: Call): string {
+function formatCall({ to, value, data }: Call): string {
   const known = callable.find((item) => AbiFunction.getSelector(item) === data.slice(0, 10));
-  const paid = value === 0n ? "" : `, with ${etherText(value)}`;
+  const paid = value === 0n ? "" : `, with ${formatEther(value)}`;
   if (known === undefined) return `${to} ${data}${paid}`;
   const values = known.inputs.length === 0 ? [] : AbiFunction.decodeData(known, data);
   return `${to} ${known.name}(${[values].flat().map(String).join(", ")})${paid}`;

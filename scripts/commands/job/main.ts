@@ -1,54 +1,54 @@
-/** `job`: posts work with a reward, shows, judges and settles it, and reports good workers to other chains. */
+/** `job`: posts, shows, reviews and settles paid jobs, and publishes worker reputations on other chains. */
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { complain, say } from "../../lib/terminal.ts";
-import { callOff } from "../../operations/jobs/cancel.ts";
-import { finish } from "../../operations/jobs/finish.ts";
+import { cancelJob } from "../../operations/jobs/cancel.ts";
+import { settleJob } from "../../operations/jobs/finish.ts";
 import { showLog } from "../../operations/jobs/logs.ts";
-import { openJobs, openToLook, openToSign, type Where } from "../../operations/jobs/open.ts";
-import { filesOf, type Parts, post } from "../../operations/jobs/post.ts";
+import { openJobs, openReadOnly, openToSign, type Where } from "../../operations/jobs/open.ts";
+import { type JobContext, postJob, readJobFiles } from "../../operations/jobs/post.ts";
 import { createReputationBook } from "../../operations/jobs/reputation.ts";
 import {
+  computeStartTimes,
   listSchedules,
   postSeries,
   requireFilesKept,
   schedule,
-  startsOf,
   unschedule,
 } from "../../operations/jobs/schedule.ts";
-import { look, textOf } from "../../operations/jobs/show.ts";
+import { formatJob, inspectJob } from "../../operations/jobs/show.ts";
 import type { Market } from "../../operations/worker/market.ts";
 import { parseJobOptions, type Task } from "./cli.ts";
 
-type Told = Pick<Result, "document" | "text">;
+type TaskOutput = Pick<Result, "document" | "text">;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const { task, ...where } = parseJobOptions(args);
-  return { exitCode: exitCodes.done, ...(await carryOut(where, task)) };
+  return { exitCode: exitCodes.done, ...(await runTask(where, task)) };
 }
 
-/** No key is made for a task that signs nothing, or for a job that is refused here. */
-async function carryOut(where: Where, task: Task): Promise<Told> {
+/** No key file is created for a task that signs nothing, or for a job that fails validation here. */
+async function runTask(where: Where, task: Task): Promise<TaskOutput> {
   switch (task.kind) {
     case "show": {
-      const looked = await look(await openToLook(where), task);
-      return { document: looked, text: textOf(looked) };
+      const job = await inspectJob(await openReadOnly(where), task);
+      return { document: job, text: formatJob(job) };
     }
     case "logs": {
-      const { market } = await openToLook(where);
+      const { market } = await openReadOnly(where);
       return { document: await showLog(market, task, { print: say, remark: complain }) };
     }
     case "schedules":
-      return listSchedules((await openToLook(where)).market);
+      return listSchedules((await openReadOnly(where)).market);
     case "unschedule":
-      return unschedule((await openToLook(where)).market, task.name);
+      return unschedule((await openReadOnly(where)).market, task.name);
     case "schedule":
-      await filesOf(task.work);
+      await readJobFiles(task.work);
       return schedule(await openToSign(where), task);
     case "post": {
       const { wanted } = task;
-      await filesOf(wanted);
+      await readJobFiles(wanted);
       if (wanted.notBefore !== undefined) requireFilesKept(wanted, wanted.notBefore);
-      const posted = await post(await openJobs(where), wanted, say);
+      const posted = await postJob(await openJobs(where), wanted, say);
       const awaited =
         wanted.after || wanted.notBefore ? "its turn, and then for a worker" : "a worker";
       const text =
@@ -57,26 +57,26 @@ async function carryOut(where: Where, task: Task): Promise<Told> {
       return { document: posted, text };
     }
     case "series": {
-      const starts = startsOf(task, task.wanted);
-      await filesOf(task.wanted);
+      const starts = computeStartTimes(task, task.wanted);
+      await readJobFiles(task.wanted);
       return postSeries(await openJobs(where), task.wanted, starts, say);
     }
     case "confirm":
     case "dispute":
-      return judge((await openToSign(where)).market, task);
+      return reviewResult((await openToSign(where)).market, task);
     case "cancel":
     case "settle":
     case "reputation":
-      return decide(await openJobs(where), task);
+      return runChainTask(await openJobs(where), task);
     default:
       return task satisfies never;
   }
 }
 
-async function judge(
+async function reviewResult(
   market: Market,
   task: Extract<Task, { kind: "confirm" | "dispute" }>,
-): Promise<Told> {
+): Promise<TaskOutput> {
   const { id } = task;
   if (task.kind === "confirm") {
     await market.speak("POST /api/v1/jobs/:id/confirm", { quality: task.quality }, { id });
@@ -89,14 +89,14 @@ async function judge(
   };
 }
 
-type Decision = Extract<Task, { kind: "cancel" | "settle" | "reputation" }>;
+type ChainTask = Extract<Task, { kind: "cancel" | "settle" | "reputation" }>;
 
-async function decide(parts: Parts, task: Decision): Promise<Told> {
+async function runChainTask(parts: JobContext, task: ChainTask): Promise<TaskOutput> {
   switch (task.kind) {
     case "cancel":
-      return { document: { id: task.id }, text: await callOff(parts, task.id) };
+      return { document: { id: task.id }, text: await cancelJob(parts, task.id) };
     case "settle": {
-      const settled = await finish(parts, task.id);
+      const settled = await settleJob(parts, task.id);
       const share =
         settled.outcome === "halved" ? "half of the money, its creator the rest" : "the money";
       const text = `${task.id} is ${settled.outcome}: ${settled.paid} has ${share}.`;

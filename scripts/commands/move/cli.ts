@@ -2,18 +2,18 @@
 import { type Command, Option } from "commander";
 import { httpUrl } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
-import type { Place } from "../../operations/move/cluster.ts";
+import type { ClusterAccess } from "../../operations/move/cluster.ts";
 import { rpcOption } from "../../target/options.ts";
 
 export type MoveOptions = {
-  readonly from: Place;
-  readonly to: Place;
+  readonly from: ClusterAccess;
+  readonly to: ClusterAccess;
   readonly dryRun: boolean;
   readonly overwrite: boolean;
   readonly despiteUnsettled: boolean;
 };
 
-type Parsed = Omit<MoveOptions, "from" | "to"> & {
+type ParsedOptions = Omit<MoveOptions, "from" | "to"> & {
   readonly from?: string;
   readonly to?: string;
   readonly rpc?: string;
@@ -24,15 +24,15 @@ type Parsed = Omit<MoveOptions, "from" | "to"> & {
 
 const notes = `
 Start the new cluster first (\`deploy --dir next …\`), and stop the clients that write to the old one. Then run
-this until it ends with 0: each run says what is left to do. It changes nothing in the old cluster, and sends no
+this until it exits with 0: each run says what is left to do. It changes nothing in the old cluster, and sends no
 transaction. Once everything is copied, it writes no more to the new cluster either.
 
-Copied are keys without leases, the counter, flags, your services' tables unless they are guarded, users and
+It copies keys without leases, the counter, flags, your services' tables unless they are guarded, users and
 roles. Passwords cannot be read, so users come without them. On the same chain the new members follow the old
 governance, so voting tokens and stakes stay as they are.
 
-It names the first keys that --overwrite deletes or replaces, and --json names all. It refuses a target whose
-contract is the older one, or that alone has keys of clients.
+It names the first keys that --overwrite deletes or replaces, and --json names all. It refuses to run if the
+target's contract is the older one, or if only the target has client keys.
 
 With permissions on, it needs root at both clusters: tokens as \`login\` prints them, or root's passwords in
 FROM_PASSWORD and TO_PASSWORD. Reach clusters in CVMs through \`connect\`.
@@ -44,25 +44,30 @@ export function command(): Command {
     description: "Guides the move of a cluster to a new membership contract, and copies its data.",
     notes,
     examples: [
-      ["move --from OLD --to NEW --rpc URL --dry-run", "what would be copied, and what blocks it"],
-      ["move --from OLD --to NEW --rpc URL", "copies it"],
+      [
+        "move --from OLD --to NEW --rpc URL --dry-run",
+        "shows what would be copied, and any blockers",
+      ],
+      ["move --from OLD --to NEW --rpc URL", "copies the data"],
     ],
     ends: ["everything is copied", "something blocks the move, or is left to do"],
   })
     .option("--from <url>", "a member of the old cluster", httpUrl)
     .option("--to <url>", "a member of the new cluster", httpUrl)
     .addOption(rpcOption("their chain").env("ETH_RPC_URL").argParser(httpUrl))
-    .option("--to-rpc <url>", "the new cluster's chain, if it is another one", httpUrl)
-    .addOption(new Option("--from-token <token>", "root's, at the old cluster").env("FROM_TOKEN"))
-    .addOption(new Option("--to-token <token>", "root's, at the new cluster").env("TO_TOKEN"))
-    .option("--dry-run", "changes nothing", false)
-    .option("--overwrite", "replaces and deletes keys in which the new cluster differs", false)
-    .option("--despite-unsettled", "moves although jobs or proposals are open", false);
+    .option("--to-rpc <url>", "the new cluster's chain, if it differs", httpUrl)
+    .addOption(
+      new Option("--from-token <token>", "root's token for the old cluster").env("FROM_TOKEN"),
+    )
+    .addOption(new Option("--to-token <token>", "root's token for the new cluster").env("TO_TOKEN"))
+    .option("--dry-run", "show the plan without changing anything", false)
+    .option("--overwrite", "replace or delete keys that differ in the new cluster", false)
+    .option("--despite-unsettled", "move even if jobs or proposals are still open", false);
 }
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseMoveOptions(args: readonly string[]): MoveOptions {
-  const parsed = command().parse(args, { from: "user" }).opts<Parsed>();
+  const parsed = command().parse(args, { from: "user" }).opts<ParsedOptions>();
   const { from, to, rpc, toRpc, fromToken, toToken, ...switches } = parsed;
   if (from === undefined || to === undefined || rpc === undefined) {
     throw new UsageError(

@@ -13,25 +13,25 @@ import { type Cluster, isSameChain, openCluster } from "../../operations/move/cl
 import {
   requireKeysAtSource,
   requireNewerTarget,
-  swapped,
+  swappedError,
 } from "../../operations/move/direction.ts";
-import { planGovernance, timelockBehind } from "../../operations/move/governance.ts";
+import { findOwningTimelock, planGovernance } from "../../operations/move/governance.ts";
 import {
   changedKeys,
-  concerned,
   copyKeys,
-  type Keys,
-  lossesOf,
+  findAffectedKeys,
+  findLosses,
+  type KeyInventory,
   readCarried,
   readCarriedAt,
   recordKey,
 } from "../../operations/move/keys.ts";
 import { findUnsettled } from "../../operations/move/unsettled.ts";
 import { type MoveOptions, parseMoveOptions } from "./cli.ts";
-import { blockersOf, type Findings, reportOf } from "./report.ts";
+import { buildReport, findBlockers, type MoveFindings } from "./report.ts";
 
-type Content = {
-  readonly keys: Keys;
+type ClusterContent = {
+  readonly keys: KeyInventory;
   readonly access: Access;
   /** A hash of everything that is carried over. */
   readonly digest: string;
@@ -56,7 +56,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   try {
     for (const side of ["from", "to"] as const) opened.push(await openCluster(options[side], side));
     const [old, next] = opened as [Cluster, Cluster];
-    const { text, ...document } = reportOf(await move(old, next, options), options);
+    const { text, ...document } = buildReport(await move(old, next, options), options);
     const isDone = document.toDo.length === 0;
     return { exitCode: isDone ? exitCodes.done : exitCodes.notDone, document, text };
   } finally {
@@ -68,7 +68,7 @@ export async function main(args: readonly string[]): Promise<Result> {
  * @returns the record of an earlier run that has copied everything, or null
  * @throws UsageError if the one cluster cannot move to the other
  */
-async function requirePair(
+async function validateClusters(
   old: Cluster,
   next: Cluster,
   sharesChain: boolean,
@@ -78,12 +78,12 @@ async function requirePair(
       `both clusters have the contract ${old.contract}: expected the new cluster in --to, and --to-rpc if it is on another chain`,
     );
   }
-  if ((await readRecord(old))?.from === idOf(next)) {
-    throw swapped(`${old.url} has taken over ${next.url}`);
+  if ((await readRecord(old))?.from === clusterId(next)) {
+    throw swappedError(`${old.url} has taken over ${next.url}`);
   }
   await requireNewerTarget(old, next, sharesChain);
   const record = await readRecord(next);
-  if (record !== null && record.from !== idOf(old)) {
+  if (record !== null && record.from !== clusterId(old)) {
     throw new UsageError(
       `${next.url} has taken over ${record.from} already: expected a new cluster in --to`,
     );
@@ -91,64 +91,74 @@ async function requirePair(
   return record;
 }
 
-async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<Findings> {
+async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<MoveFindings> {
   const sharesChain = await isSameChain(old, next);
-  const record = await requirePair(old, next, sharesChain);
+  const record = await validateClusters(old, next, sharesChain);
   mention("Reading both clusters.");
   const unsettled = await findUnsettled(old);
   const { governance, missing } = await planGovernance(old, next, sharesChain);
-  const [wanted, present] = await Promise.all([readContent(old), readContent(next)]);
-  const atTarget = record === null ? concerned(present.keys, wanted.keys) : [];
+  const [sourceContent, targetContent] = await Promise.all([readContent(old), readContent(next)]);
+  const atTarget = record === null ? findAffectedKeys(targetContent.keys, sourceContent.keys) : [];
   const found = {
     old,
     next,
     unsettled,
     governance,
     isFollowed: missing.size === 0,
-    unknownTimelock: governance === null ? await timelockBehind(old) : null,
-    keys: wanted.keys,
-    access: wanted.access,
-    losses: lossesOf(atTarget, wanted.keys.carried),
+    unknownTimelock: governance === null ? await findOwningTimelock(old) : null,
+    keys: sourceContent.keys,
+    access: sourceContent.access,
+    losses: findLosses(atTarget, sourceContent.keys.carried),
     lateKeys: [],
-    extraGrants: missingGrants(present.access, wanted.access),
+    extraGrants: missingGrants(targetContent.access, sourceContent.access),
     namesakes:
       record?.namesakes ??
-      present.access.users.filter((name) => wanted.access.users.includes(name)),
+      targetContent.access.users.filter((name) => sourceContent.access.users.includes(name)),
     guarded: record?.guarded ?? [],
   };
   if (record !== null) {
-    if (record.digest === wanted.digest) return { ...found, state: "copied" };
+    if (record.digest === sourceContent.digest) return { ...found, state: "copied" };
     // If the old store has dropped that revision, the new cluster is what is left of it.
-    const copied = await readCarriedAt(old.etcd, record.revision).catch(() => present.keys);
-    return { ...found, state: "changedAfterCopy", lateKeys: changedKeys(copied, wanted.keys) };
+    const copied = await readCarriedAt(old.etcd, record.revision).catch(() => targetContent.keys);
+    return {
+      ...found,
+      state: "changedAfterCopy",
+      lateKeys: changedKeys(copied, sourceContent.keys),
+    };
   }
-  requireKeysAtSource(wanted.keys, present.keys);
-  if (blockersOf(found, options).length > 0) return { ...found, state: "blocked" };
+  requireKeysAtSource(sourceContent.keys, targetContent.keys);
+  if (findBlockers(found, options).length > 0) return { ...found, state: "blocked" };
   if (options.dryRun) return { ...found, state: "ready" };
 
   mention("Copying.");
-  for (const { path, body } of missingGrants(wanted.access, present.access)) {
+  for (const { path, body } of missingGrants(sourceContent.access, targetContent.access)) {
     await next.etcd.ask(path, body);
   }
-  const guarded = await copyKeys(next.etcd, { etcd: old.etcd, keys: wanted.keys }, atTarget);
+  const guarded = await copyKeys(next.etcd, { etcd: old.etcd, keys: sourceContent.keys }, atTarget);
   for (const [name, source] of missing) await next.put(`/api/v1/events/sources/${name}`, source);
-  const losses = lossesOf(atTarget, wanted.keys.carried, guarded);
+  const losses = findLosses(atTarget, sourceContent.keys.carried, guarded);
   const done = { ...found, guarded, losses, isFollowed: true };
 
   const { digest, keys } = await readContent(old);
-  if (digest !== wanted.digest) {
-    return { ...done, state: "changedDuringCopy", lateKeys: changedKeys(wanted.keys, keys) };
+  if (digest !== sourceContent.digest) {
+    return { ...done, state: "changedDuringCopy", lateKeys: changedKeys(sourceContent.keys, keys) };
   }
   const { namesakes } = found;
-  await writeRecord(next, { from: idOf(old), digest, revision: keys.revision, guarded, namesakes });
+  await writeRecord(next, {
+    from: clusterId(old),
+    digest,
+    revision: keys.revision,
+    guarded,
+    namesakes,
+  });
   return { ...done, state: "copied" };
 }
 
-function idOf({ chainId, contract }: Cluster): string {
+function clusterId({ chainId, contract }: Cluster): string {
   return `${chainId}:${contract}`;
 }
 
-async function readContent(cluster: Cluster): Promise<Content> {
+async function readContent(cluster: Cluster): Promise<ClusterContent> {
   const [keys, access] = await Promise.all([readCarried(cluster.etcd), readAccess(cluster)]);
   const hash = keys.hash.copy();
   for (const { path, body } of access.grants) hash.update(JSON.stringify([path, body]));
@@ -159,10 +169,10 @@ async function readRecord({ etcd }: Cluster): Promise<MoveRecord | null> {
   const { kvs = [] } = (await etcd.ask("kv/range", { key: btoa(recordKey) })) as {
     readonly kvs?: readonly { readonly value?: string }[];
   };
-  const [held] = kvs;
-  if (held === undefined) return null;
+  const [stored] = kvs;
+  if (stored === undefined) return null;
   try {
-    return recordSchema.parse(JSON.parse(Buffer.from(held.value ?? "", "base64").toString()));
+    return recordSchema.parse(JSON.parse(Buffer.from(stored.value ?? "", "base64").toString()));
   } catch (cause) {
     const remedy = "expected the release that wrote it, or that key to be deleted";
     throw new UsageError(`${recordKey} in the new cluster cannot be read: ${remedy}`, { cause });

@@ -1,17 +1,17 @@
-/** Tells how far a move is, what the operator has to do, and what stays behind. */
+/** Reports a move's progress, what the operator has to do, and what stays behind. */
 import * as Value from "ox/Value";
 import { shellWord } from "../../lib/shellWord.ts";
 import { type Access, type Grant, passwordUsers } from "../../operations/move/access.ts";
 import type { Cluster } from "../../operations/move/cluster.ts";
 import type { Governance } from "../../operations/move/governance.ts";
-import { type Keys, type Losses, recordKey } from "../../operations/move/keys.ts";
+import { type KeyInventory, type Losses, recordKey } from "../../operations/move/keys.ts";
 import type { Unsettled } from "../../operations/move/unsettled.ts";
 import type { MoveOptions } from "./cli.ts";
 
-export type State = "blocked" | "ready" | "copied" | "changedDuringCopy" | "changedAfterCopy";
+export type MoveState = "blocked" | "ready" | "copied" | "changedDuringCopy" | "changedAfterCopy";
 
-export type Findings = {
-  readonly state: State;
+export type MoveFindings = {
+  readonly state: MoveState;
   readonly old: Cluster;
   readonly next: Cluster;
   readonly unsettled: Unsettled;
@@ -21,7 +21,7 @@ export type Findings = {
   /** The timelock of a governance that the old members do not follow. */
   readonly unknownTimelock: string | null;
   /** The old cluster's content. */
-  readonly keys: Keys;
+  readonly keys: KeyInventory;
   readonly access: Access;
   /** The new cluster's keys that this run has overwritten, or that `--overwrite` would. */
   readonly losses: Losses;
@@ -35,24 +35,24 @@ export type Findings = {
   readonly guarded: readonly string[];
 };
 
-const shownMax = 10;
+const listedNamesMax = 10;
 
 /** By service. The others have nothing that an operator would miss. */
 const leftByService: Readonly<Record<string, string>> = {
   jobs: "The history of jobs.",
-  workers: "Workers and their reputations: they register again, and start anew.",
+  workers: "Workers and their reputations: they register again, with no reputation.",
   content: "Files: download those that you need, and upload them to the new cluster.",
   deployments: "Deployments: deploy them again, with their secret variables.",
   events:
     "Events of your own contracts: have the new members follow them, from the present block on.",
 };
 
-export function reportOf(findings: Findings, options: MoveOptions) {
+export function buildReport(findings: MoveFindings, options: MoveOptions) {
   const { state, old, next, keys, access, unsettled, governance, losses, lateKeys } = findings;
   const isUncopied = state === "blocked" || state === "ready";
-  const toDo = isUncopied ? blockersOf(findings, options) : stepsAfterCopy(findings, options);
-  const notes = notesOf(findings, options);
-  const left = leftBehind(findings);
+  const toDo = isUncopied ? findBlockers(findings, options) : stepsAfterCopy(findings, options);
+  const notes = buildNotes(findings, options);
+  const left = listLeftBehind(findings);
   const counts = {
     keys: keys.carried.length,
     users: access.users.length,
@@ -68,7 +68,7 @@ export function reportOf(findings: Findings, options: MoveOptions) {
     `From ${old.contract} to ${next.contract}. ${state === "copied" ? `Copied: ${content}.` : verdict}`,
     ...section(
       isUncopied ? "In the new cluster, --overwrite would:" : "In the new cluster, this run has:",
-      lossesText(losses, isUncopied),
+      formatLosses(losses, isUncopied),
     ),
     ...section("Do this, then run the command again:", toDo),
     ...section("Note:", notes),
@@ -84,17 +84,17 @@ export function reportOf(findings: Findings, options: MoveOptions) {
   return { state, ...counts, ...losses, lateKeys, unsettled, governance, toDo, notes, left, text };
 }
 
-function lossesText({ deleted, replaced }: Losses, isUncopied: boolean): readonly string[] {
+function formatLosses({ deleted, replaced }: Losses, isUncopied: boolean): readonly string[] {
   const line = (verb: string, names: readonly string[]) =>
     names.length === 0
       ? []
-      : [`${verb}${isUncopied ? "" : "d"} ${names.length} of its keys: ${listed(names)}`];
+      : [`${verb}${isUncopied ? "" : "d"} ${names.length} of its keys: ${formatList(names)}`];
   return [...line("delete", deleted), ...line("replace", replaced)];
 }
 
 /** The reasons why nothing may be copied yet. */
-export function blockersOf(
-  findings: Omit<Findings, "state">,
+export function findBlockers(
+  findings: Omit<MoveFindings, "state">,
   options: MoveOptions,
 ): readonly string[] {
   const { old, next, losses } = findings;
@@ -107,30 +107,30 @@ export function blockersOf(
   }
   if (conflicts.length > 0 && !options.overwrite) {
     blockers.push(
-      `The new cluster has keys that the old one has not, or with other values or leases: ${listed(conflicts)}. If no client has written them there, add --overwrite, which deletes or replaces them.`,
+      `The new cluster has keys that the old one lacks, or with other values or leases: ${formatList(conflicts)}. If no client has written them there, add --overwrite, which deletes or replaces them.`,
     );
   }
   return blockers;
 }
 
 function unsettledSteps(
-  { unsettled }: Pick<Findings, "unsettled">,
+  { unsettled }: Pick<MoveFindings, "unsettled">,
   options: MoveOptions,
 ): readonly string[] {
   if (options.despiteUnsettled) return [];
   const { jobs, proposals } = unsettled;
   const steps = [
     jobs.length > 0 &&
-      `Settle the jobs ${listed(jobs)}, whose rewards only the old members can release: wait for them or \`job cancel\` them, then \`job settle\`.`,
+      `Settle the jobs ${formatList(jobs)}, whose rewards only the old members can release: wait for them or \`job cancel\` them, then \`job settle\`.`,
     proposals.length > 0 &&
-      `Let the proposals ${listed(proposals)} end, which concern the old contracts: \`governance carry\` those that pass.`,
+      `Let the proposals ${formatList(proposals)} end, which concern the old contracts: \`governance carry\` those that pass.`,
   ];
   return steps.flatMap((step) => (step === false ? [] : [`${step} Or add --despite-unsettled.`]));
 }
 
-function stepsAfterCopy(findings: Findings, options: MoveOptions): readonly string[] {
+function stepsAfterCopy(findings: MoveFindings, options: MoveOptions): readonly string[] {
   const { state, old, next, governance, isFollowed, lateKeys } = findings;
-  const late = lateKeys.length > 0 ? `keys: ${listed(lateKeys)}` : "users or roles";
+  const late = lateKeys.length > 0 ? `keys: ${formatList(lateKeys)}` : "users or roles";
   const steps = [...unsettledSteps(findings, options)];
   if (state === "changedDuringCopy") {
     steps.push(
@@ -161,7 +161,7 @@ function stepsAfterCopy(findings: Findings, options: MoveOptions): readonly stri
   return steps;
 }
 
-function notesOf(findings: Findings, { despiteUnsettled }: MoveOptions): readonly string[] {
+function buildNotes(findings: MoveFindings, { despiteUnsettled }: MoveOptions): readonly string[] {
   const { old, access, extraGrants, namesakes, governance, unsettled, unknownTimelock } = findings;
   const { jobs, proposals } = unsettled;
   const users = passwordUsers(access);
@@ -170,23 +170,23 @@ function notesOf(findings: Findings, { despiteUnsettled }: MoveOptions): readonl
     users.length > 0 &&
       `Passwords are not copied. Run \`etcdctl user passwd\` for each user that had one: ${users.join(", ")}.`,
     namesakes.length > 0 &&
-      `The new cluster had these users already, of its own or from an earlier run. They keep their passwords there, and get the roles of their namesakes: ${listed(namesakes)}.`,
+      `The new cluster had these users already, of its own or from an earlier run. They keep their passwords there, and get the roles of their namesakes: ${formatList(namesakes)}.`,
     extraGrants.length > 0 &&
-      `A move revokes nothing, not even what an earlier run has copied. Only the new cluster has these, and keeps them: ${listed(extraGrants.map(({ text }) => text))}.`,
+      `A move revokes nothing, not even what an earlier run has copied. Only the new cluster has these, and keeps them: ${formatList(extraGrants.map(({ text }) => text))}.`,
     jobs.length > 0 &&
-      `If the old members stop before these jobs are settled, their workers are not paid, and \`expire\` refunds their creators: ${listed(jobs)}.`,
+      `If the old members stop before these jobs are settled, their workers are not paid, and \`expire\` refunds their creators: ${formatList(jobs)}.`,
     despiteUnsettled &&
       proposals.length > 0 &&
-      `These open proposals concern the old contracts, and will not reach the new ones: ${listed(proposals)}.`,
-    governance !== null && stakesText(governance, findings.isFollowed),
+      `These open proposals concern the old contracts, and will not reach the new ones: ${formatList(proposals)}.`,
+    governance !== null && formatStakes(governance, findings.isFollowed),
     unknownTimelock !== null &&
       `The old contract belongs or is offered to the timelock ${unknownTimelock}. The members do not follow its governance, so its stakes and proposals were not looked at. To include them, run \`governance 0x… --cluster ${old.url} --rpc …\` with the address in the deployment's record.`,
-    "Revisions, terms and indexes start anew: reset whatever compares fencing tokens.",
+    "Revisions, terms and indexes restart from the beginning: reset whatever compares fencing tokens.",
   ];
   return notes.filter((note) => note !== false);
 }
 
-function stakesText(
+function formatStakes(
   { isKept, staked, staking, coolDownDays }: Governance,
   isFollowed: boolean,
 ): string {
@@ -199,7 +199,7 @@ function stakesText(
     : `The ${stakes} in ${staking} have no vote in the new cluster, which has another governance or chain. Their holders get them back by \`governance unstake\`, and \`withdraw\` ${coolDownDays} days later; neither needs the old members.`;
 }
 
-function leftBehind({ keys, guarded }: Findings): readonly string[] {
+function listLeftBehind({ keys, guarded }: MoveFindings): readonly string[] {
   return [
     "Membership tokens, the coins in the nodes' wallets, the log with its receipts, and idempotency keys.",
     ...(keys.leased.length > 0 ? [`Keys with leases, such as locks: ${keys.leased.length}.`] : []),
@@ -214,7 +214,7 @@ function section(heading: string, items: readonly string[]): readonly string[] {
   return items.length === 0 ? [] : ["", heading, ...items.map((item) => `  - ${item}`)];
 }
 
-function listed(names: readonly string[]): string {
-  const more = names.length > shownMax ? ` and ${names.length - shownMax} more` : "";
-  return `${names.slice(0, shownMax).join(", ")}${more}`;
+function formatList(names: readonly string[]): string {
+  const more = names.length > listedNamesMax ? ` and ${names.length - listedNamesMax} more` : "";
+  return `${names.slice(0, listedNamesMax).join(", ")}${more}`;
 }

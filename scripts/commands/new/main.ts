@@ -15,21 +15,21 @@ const template = join(import.meta.dirname, "template");
 const placeholder = "my-service";
 
 export async function main(args: readonly string[]): Promise<Result> {
-  const [given = ""] = command().parse(args, { from: "user" }).args;
-  const folder = resolve(given);
+  const [folderArgument = ""] = command().parse(args, { from: "user" }).args;
+  const folder = resolve(folderArgument);
   const name = basename(folder);
   requireUsableName(name);
   await requireEmpty(folder);
-  const [made] = await makeFolder(folder);
+  const [createdFolder] = await makeFolder(folder);
   try {
-    await fill(folder, name);
+    await writeTemplate(folder, name);
   } catch (error) {
-    if (made !== undefined) await rm(made, { recursive: true });
+    if (createdFolder !== undefined) await rm(createdFolder, { recursive: true });
     throw error;
   }
   const text = [
     `Made the service ${name}. Its README.md says more. Next:`,
-    `  cd ${shellWord(given)}`,
+    `  cd ${shellWord(folderArgument)}`,
     "  npm install",
     "  npm test",
     "  npm start",
@@ -49,7 +49,7 @@ function requireUsableName(name: string): void {
   }
 }
 
-/** A folder that has only git's own counts as empty. */
+/** A folder that contains only `.git` counts as empty. */
 async function requireEmpty(folder: string): Promise<void> {
   const names = await readdir(folder).catch(async (error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT") {
@@ -64,9 +64,9 @@ async function requireEmpty(folder: string): Promise<void> {
   }
 }
 
-async function fill(folder: string, name: string): Promise<void> {
+async function writeTemplate(folder: string, name: string): Promise<void> {
   const packed = await packOwnPackage(folder);
-  const manifest = JSON.stringify(await manifestOf(name, packed), null, 2);
+  const manifest = JSON.stringify(await buildManifest(name, packed), null, 2);
   await writeFile(join(folder, "package.json"), `${manifest}\n`);
   for (const file of await readdir(template)) {
     const text = await readFile(join(template, file), "utf8");
@@ -76,7 +76,7 @@ async function fill(folder: string, name: string): Promise<void> {
   }
 }
 
-async function manifestOf(name: string, packed: string): Promise<object> {
+async function buildManifest(name: string, packed: string): Promise<object> {
   const { engines, devDependencies } = await readOwnManifest();
   return {
     name,

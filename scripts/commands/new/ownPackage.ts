@@ -28,13 +28,18 @@ export async function readOwnManifest(): Promise<Manifest> {
 export async function packOwnPackage(destination: string): Promise<string> {
   if (isClone) await execute(process.execPath, [join(root, "scripts/build/package.ts")]);
   // npm would run `prepare`, whose sources an installed package lacks. So it packs a copy without scripts.
-  const { scripts: _, ...kept } = await readOwnManifest();
+  const { scripts: _, ...manifest } = await readOwnManifest();
   const copy = await mkdtemp(join(tmpdir(), "dstack-cluster-pack-"));
   try {
-    for (const path of [...kept.files, ...Object.values(kept.bin), "LICENSE", "README.md"]) {
+    for (const path of [
+      ...manifest.files,
+      ...Object.values(manifest.bin),
+      "LICENSE",
+      "README.md",
+    ]) {
       await cp(join(root, path), join(copy, path), { recursive: true });
     }
-    await writeFile(join(copy, "package.json"), JSON.stringify(kept, null, 2));
+    await writeFile(join(copy, "package.json"), JSON.stringify(manifest, null, 2));
     await execute("npm", ["pack", "--pack-destination", destination], { cwd: copy }).catch(
       (error: NodeJS.ErrnoException) => {
         if (error.code !== "ENOENT") throw error;
@@ -44,5 +49,5 @@ export async function packOwnPackage(destination: string): Promise<string> {
   } finally {
     await rm(copy, { recursive: true, force: true });
   }
-  return `${kept.name}-${kept.version}.tgz`;
+  return `${manifest.name}-${manifest.version}.tgz`;
 }

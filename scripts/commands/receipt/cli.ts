@@ -17,7 +17,7 @@ export function parseReceiptOptions(args: readonly string[]): ReceiptOptions {
   const receipt = command().parse(args, { from: "user" });
   const [file = ""] = receipt.args;
   const options = { file, ...receipt.opts<Omit<ReceiptOptions, "file">>() };
-  const problem = problemOf(options);
+  const problem = findOptionProblem(options);
   if (problem !== null) receipt.error(`error: ${problem}`);
   return options;
 }
@@ -25,23 +25,24 @@ export function parseReceiptOptions(args: readonly string[]): ReceiptOptions {
 export function command(): Command {
   const receipt = newCommand({
     name: "receipt",
-    description: "Checks a receipt or a proof against the contract's members; relies on no node.",
+    description:
+      "Verifies a receipt or a proof against the members in the contract, without trusting any node.",
     examples: [
-      ["receipt receipt.json --on-chain", "of the cluster on this machine; asks its contract too"],
-      ["receipt - --rpc URL --contract 0x…", "of any other, from the standard input"],
-      ["receipt receipt.json --roster roster.json", "offline, by a roster that was saved"],
+      ["receipt receipt.json --on-chain", "for the local cluster; also checks on the chain"],
+      ["receipt - --rpc URL --contract 0x…", "for another cluster, from standard input"],
+      ["receipt receipt.json --roster roster.json", "offline, against a saved roster"],
     ],
-    ends: ["it holds", "it does not, or the chain cannot say"],
+    ends: ["it is valid", "it is invalid, or the chain is unreachable"],
   });
   // It asks no member.
   return withClusterOptions(receipt, { url: null, cluster: null })
-    .argument("<file>", "what GET /receipts/{index} or GET /proof answered; - for standard input")
-    .option("--roster <file>", "a roster saved before: fully offline")
-    .option("--save-roster <file>", "writes the roster that was read from the chain")
-    .option("--on-chain", "asks the contract about the certificate as well", false);
+    .argument("<file>", "the response of GET /receipts/{index} or GET /proof; - for standard input")
+    .option("--roster <file>", "verify offline against this saved roster")
+    .option("--save-roster <file>", "save the roster that was read from the chain")
+    .option("--on-chain", "also verify the certificate with the contract", false);
 }
 
-function problemOf({ roster, saveRoster, rpc, contract }: ReceiptOptions): string | null {
+function findOptionProblem({ roster, saveRoster, rpc, contract }: ReceiptOptions): string | null {
   if (roster === undefined && rpc !== undefined && contract === undefined) {
     return "--rpc needs --contract: a receipt must not choose the contract it is held against";
   }

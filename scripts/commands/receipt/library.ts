@@ -2,14 +2,14 @@
  * `dstack-cluster/client/verify`: the checks of `dstack-cluster receipt`, and of `verify` with keys, for programs on
  * Node.js.
  *
- * Safety assumes: the RPC endpoint tells the truth about the contract's roster. No node is believed.
+ * Safety assumes: the RPC endpoint tells the truth about the contract's roster. No node is trusted.
  */
 
 import type { Proof } from "../../../node/src/runtime/proofs/proof.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
-import type { StepTaken } from "../../operations/receipts/certificate.ts";
+import type { VerificationStep } from "../../operations/receipts/certificate.ts";
 import { verifyProof as judgeProof } from "../../operations/receipts/proof.ts";
-import { contentOf, type EntryContent } from "../../operations/receipts/report.ts";
+import { type EntryContent, toEntryContent } from "../../operations/receipts/report.ts";
 import { readRoster, type SavedRoster } from "../../operations/receipts/roster.ts";
 import { verifyReceipt as judgeReceipt } from "../../operations/receipts/verify.ts";
 
@@ -22,7 +22,7 @@ export type Roster = SavedRoster;
 type Verdict = {
   readonly holds: boolean;
   /** The checks, each with its result. */
-  readonly steps: readonly StepTaken[];
+  readonly steps: readonly VerificationStep[];
 };
 /** `entry`: the entry that the receipt proves, and its content. A receipt for another entry holds as well. */
 export type ReceiptVerdict = Verdict & { readonly entry: EntryContent | null };
@@ -42,7 +42,7 @@ export function rosterOf(cluster: {
 /** @param text as the client's `receipt` returns it */
 export async function verifyReceipt(text: string, roster: Roster): Promise<ReceiptVerdict> {
   const { holds, steps, entry } = await judgeReceipt(text, roster);
-  return { holds, steps, entry: entry === null ? null : contentOf(entry) };
+  return { holds, steps, entry: entry === null ? null : toEntryContent(entry) };
 }
 
 /** @param text as the client's `proof` returns it */

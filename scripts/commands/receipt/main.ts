@@ -1,15 +1,15 @@
-/** Checks a receipt: reads it and the roster, takes the steps, prints what came of them. */
+/** Verifies a receipt: reads it and the roster, runs the checks, and prints their results. */
 
 import { buffer } from "node:stream/consumers";
-import { textOf } from "../../../node/src/textFile.ts";
+import { decodeText } from "../../../node/src/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { ChangeError, reasonOf } from "../../lib/failure.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { type NamesByWallet, readMemberNames } from "../../lib/memberNames.ts";
 import { withStep } from "../../operations/receipts/certificate.ts";
-import { askContract } from "../../operations/receipts/onChain.ts";
+import { verifyOnChain } from "../../operations/receipts/onChain.ts";
 import { isProof, verifyProof } from "../../operations/receipts/proof.ts";
-import { documentOf, tableOf } from "../../operations/receipts/report.ts";
+import { formatVerdict, verdictToJson } from "../../operations/receipts/report.ts";
 import {
   loadRoster,
   readRoster,
@@ -25,22 +25,22 @@ const callTimeoutMs = 10_000;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseReceiptOptions(args);
-  const [receipt, roster] = await Promise.all([readReceipt(options.file), rosterFor(options)]);
+  const [receipt, roster] = await Promise.all([readReceipt(options.file), resolveRoster(options)]);
   if (options.saveRoster !== undefined) await writeRoster(options.saveRoster, roster);
   const offline = await (isProof(receipt) ? verifyProof : verifyReceipt)(receipt, roster);
   const verdict = options.onChain
     ? withStep(
         offline,
-        await askContract(await findChain(options, callTimeoutMs), roster.contract, offline),
+        await verifyOnChain(await findChain(options, callTimeoutMs), roster.contract, offline),
       )
     : offline;
   const exitCode = verdict.holds ? exitCodes.done : exitCodes.notDone;
-  const names = await signerNames(options, roster);
-  return { exitCode, document: documentOf(verdict), text: tableOf(verdict, names) };
+  const names = await readSignerNames(options, roster);
+  return { exitCode, document: verdictToJson(verdict), text: formatVerdict(verdict, names) };
 }
 
 /** A saved roster has no names, and is checked without the chain. The verdict does not depend on names. */
-async function signerNames(
+async function readSignerNames(
   options: ReceiptOptions,
   { contract }: SavedRoster,
 ): Promise<NamesByWallet> {
@@ -53,11 +53,13 @@ async function signerNames(
 }
 
 async function readReceipt(file: string): Promise<string> {
-  return file === "-" ? usable(buffer(process.stdin).then(textOf)) : readGivenText(file);
+  return file === "-"
+    ? withUsageErrors(buffer(process.stdin).then(decodeText))
+    : readGivenText(file);
 }
 
-async function rosterFor(options: ReceiptOptions): Promise<SavedRoster> {
-  if (options.roster !== undefined) return usable(loadRoster(options.roster));
+async function resolveRoster(options: ReceiptOptions): Promise<SavedRoster> {
+  if (options.roster !== undefined) return withUsageErrors(loadRoster(options.roster));
   const { rpc, contract } = await findContract(options, callTimeoutMs).catch((cause: unknown) => {
     const { dataDir, compose } = options;
     const wasStarted = compose !== undefined || findRecord(options) !== null;
@@ -68,7 +70,7 @@ async function rosterFor(options: ReceiptOptions): Promise<SavedRoster> {
   return readRoster(rpc, contract);
 }
 
-async function usable<T>(reading: Promise<T>): Promise<T> {
+async function withUsageErrors<T>(reading: Promise<T>): Promise<T> {
   return reading.catch((error: unknown) => {
     throw new UsageError(reasonOf(error), { cause: error });
   });

@@ -25,18 +25,25 @@ export function command(): Command {
     name: "app-compose",
     description:
       "Writes the app-compose.json of a cluster, the same for all of its members, and prints its compose hash. " +
-      "Takes a node's variables; what it writes is public, so an API key's place in RPC_URLS is {key}.",
+      "It takes node variables. The file is public, so write {key} in place of an API key in RPC_URLS.",
     examples: [
-      ["app-compose --release 0.1.0 CONTRACT_ADDRESS=0x… RPC_URLS=https://a.example", "the least"],
+      [
+        "app-compose --release 0.1.0 CONTRACT_ADDRESS=0x… RPC_URLS=https://a.example",
+        "with only the required variables",
+      ],
     ],
-    ends: ["it is written", "it is not"],
+    ends: ["the file was written", "it failed"],
   })
-    .argument("<NAME=value...>", "RPC_URLS and CONTRACT_ADDRESS at least", collectValues)
-    .requiredOption("--release <version>", "what the nodes run, of those that are recorded")
+    .argument(
+      "<NAME=value...>",
+      "node variables; RPC_URLS and CONTRACT_ADDRESS are required",
+      collectValues,
+    )
+    .requiredOption("--release <version>", "the recorded release that the nodes run")
     .option(
       "--with <file>",
       "a compose file with services to run beside each node: see docs/postgres.md",
     )
-    .option("--output <file>", "what to write", "app-compose.json")
+    .option("--output <file>", "the file to write", "app-compose.json")
     .option("--record <file>", "the file that lists the releases", "compose/releases.json");
 }

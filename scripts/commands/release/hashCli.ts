@@ -20,7 +20,7 @@ export function parseHashOptions(args: readonly string[]): HashOptions {
   const composeHash = command().parse(args, { from: "user" });
   const [file = ""] = composeHash.args;
   const options = { file, ...composeHash.opts<Omit<HashOptions, "file">>() };
-  const problem = problemOf(options);
+  const problem = findOptionProblem(options);
   if (problem !== null) composeHash.error(`error: ${problem}`);
   return options;
 }
@@ -30,25 +30,28 @@ export function command(): Command {
     name: "compose-hash",
     description: "Prints the compose hash of an app-compose.json: SHA-256 of the file's bytes.",
     notes:
-      "A file leaves something open if an image has no digest, or if the host can set a variable that is\n" +
-      "not its to choose.",
+      "A file is not fully pinned if an image has no digest, or if the host can set a variable that it\n" +
+      "should not control.",
     examples: [
-      ["compose-hash app-compose.json --strict", "and fails if that leaves anything open"],
-      ["compose-hash app-compose.json --add --contract 0x… --calldata", "the call that allows it"],
+      ["compose-hash app-compose.json --strict", "fails unless the file is fully pinned"],
+      [
+        "compose-hash app-compose.json --add --contract 0x… --calldata",
+        "prints the call that allows the hash",
+      ],
     ],
-    ends: ["done", "refused, or the contract does not allow what it should"],
+    ends: ["done", "refused, or the contract was not updated"],
   })
     .argument("<file>", "the app-compose.json as it is deployed; - for standard input")
-    .option("--strict", "fails when the hash leaves open what runs or whom it believes", false)
-    .option("--add", "has the contract allow the hash, unless it leaves any of that open", false)
-    .option("--force", "with --add: whatever the hash leaves open", false)
-    .option("--remove", "has the contract allow it no longer; running nodes go on", false)
+    .option("--strict", "fail unless the hash pins what runs and whom it trusts", false)
+    .option("--add", "add the hash to the contract's allowlist, if the file is fully pinned", false)
+    .option("--force", "with --add: add it even if the file is not fully pinned", false)
+    .option("--remove", "remove the hash from the allowlist; running nodes keep running", false)
     .option("--rpc <url>", "the chain", httpUrl)
     .option("--contract <address>", "the membership contract", address)
-    .option("--calldata", "prints the owner's call instead of sending it", false);
+    .option("--calldata", "print the owner's call instead of sending it", false);
 }
 
-function problemOf(options: HashOptions): string | null {
+function findOptionProblem(options: HashOptions): string | null {
   const { add, remove, rpc, contract, calldata, force, strict } = options;
   const named = rpc !== undefined || contract !== undefined || calldata;
   if (force && (strict || !add)) return "--force is for --add alone: expected it without --strict";

@@ -1,4 +1,4 @@
-/** Prints a compose hash, and has the contract allow it or stop allowing it. */
+/** Prints a compose hash, and adds it to or removes it from the contract's allowlist. */
 import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { columns } from "../../lib/columns.ts";
@@ -14,8 +14,8 @@ import {
 } from "../../operations/release/approval.ts";
 import {
   AppComposeError,
-  composeHashOf,
-  openEndsOf,
+  computeComposeHash,
+  findUnpinnedInputs,
 } from "../../operations/release/composeHash.ts";
 import { type HashOptions, parseHashOptions } from "./hashCli.ts";
 
@@ -31,24 +31,24 @@ type Report = {
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseHashOptions(args);
-  const file = await read(options.file);
-  const composeHash = composeHashOf(file);
+  const file = await readInput(options.file);
+  const composeHash = computeComposeHash(file);
   const openEnds = openEndsIn(options.file, file);
   for (const each of openEnds) complain(`warning: ${options.file}: ${each}`);
   const { strict, add, force } = options;
   const refused = openEnds.length > 0 && (strict || (add && !force));
   const report = refused
     ? { composeHash, openEnds, call: null, outcome: null }
-    : { composeHash, openEnds, ...(await change(options, composeHash)) };
+    : { composeHash, openEnds, ...(await updateAllowlist(options, composeHash)) };
   const isOpen = refused || report.outcome?.kind === "notSigned";
   const exitCode = isOpen ? exitCodes.notDone : exitCodes.done;
-  const found = documentOf(report);
+  const found = toDocument(report);
   const error = "the contract was not asked to allow it; --force does so";
   const document = refused && add ? { ...found, error } : found;
-  return { exitCode, document, text: textOf(options, report) };
+  return { exitCode, document, text: formatReport(options, report) };
 }
 
-async function change(
+async function updateAllowlist(
   options: HashOptions,
   composeHash: string,
 ): Promise<Pick<Report, "call" | "outcome">> {
@@ -62,7 +62,7 @@ async function change(
   return { call, outcome: await changeApproval({ ...request, timeoutMs: minedWithinMs }) };
 }
 
-async function read(file: string): Promise<Uint8Array> {
+async function readInput(file: string): Promise<Uint8Array> {
   if (file === "-") return buffer(process.stdin);
   return readFile(file).catch((error: unknown) => {
     throw new UsageError(reasonOf(error), { cause: error });
@@ -71,18 +71,18 @@ async function read(file: string): Promise<Uint8Array> {
 
 function openEndsIn(name: string, file: Uint8Array): readonly string[] {
   try {
-    return openEndsOf(file);
+    return findUnpinnedInputs(file);
   } catch (error) {
     if (!(error instanceof AppComposeError)) throw error;
     throw new UsageError(`${name}: ${error.message}`, { cause: error });
   }
 }
 
-function documentOf({ call, outcome, ...found }: Report): object {
+function toDocument({ call, outcome, ...found }: Report): object {
   return { ...found, ...(call === null ? {} : { call, outcome }) };
 }
 
-function textOf({ add }: HashOptions, { composeHash, call, outcome }: Report): string {
+function formatReport({ add }: HashOptions, { composeHash, call, outcome }: Report): string {
   if (call === null) return composeHash;
   const byHand = columns([
     ["to", call.to],

@@ -18,7 +18,7 @@ export type ReleaseOptions = {
 export function parseReleaseOptions(args: readonly string[]): ReleaseOptions {
   const release = command().parse(args, { from: "user" });
   const options = release.opts<ReleaseOptions>();
-  const problem = problemOf(options, release.getOptionValueSource("commit") === "cli");
+  const problem = findOptionProblem(options, release.getOptionValueSource("commit") === "cli");
   if (problem !== null) release.error(`error: ${problem}`);
   return options;
 }
@@ -27,9 +27,9 @@ export function command(): Command {
   return newCommand({
     name: "release",
     description:
-      "Records a release: its commit, the digests of its images, node and connect, and the template of app-compose.json.",
+      "Records a release: its commit, the digests of its node and connect images, and the template of app-compose.json.",
     notes:
-      "A build takes the commit, without uncommitted files. A recorded version never changes.\n" +
+      "A build uses the commit, without uncommitted files. A recorded version never changes.\n" +
       "--check needs git, tar and Docker with buildx. It builds without cache, and compares the image's\n" +
       "digest and id, the template's hash, and the image that the template names.\n" +
       "The digest is that of uncompressed layers, so it depends on no compressor. The base image is\n" +
@@ -40,27 +40,27 @@ export function command(): Command {
       ["release --version 0.1.0 --build ghcr.io/owner/name --oci image.tar", "builds and records"],
       ["release --check 0.1.0", "builds it again, and compares"],
     ],
-    ends: ["recorded, or reproduced", "not"],
+    ends: ["recorded or reproduced", "it failed, or the build differs"],
   })
-    .option("--version <version>", "the release's version, as in package.json", semanticVersion)
-    .option("--build <name>", "builds the image, to be pushed under this name", imageName)
-    .option("--image <name@digest>", "takes an image that was pushed already", imageByDigest)
+    .option("--version <version>", "the release's version, as in package.json", parseVersion)
+    .option("--build <name>", "build the image, to be pushed under this name", parseImageName)
+    .option("--image <name@digest>", "record an image that is already pushed", parseImageDigest)
     .option(
       "--connect-image <name@digest>",
       "with --image: the pushed image of connect",
-      imageByDigest,
+      parseImageDigest,
     )
-    .option("--check <version>", "builds a recorded release again and compares", semanticVersion)
-    .option("--commit <revision>", "what is released", "HEAD")
+    .option("--check <version>", "rebuild a recorded release and compare the result", parseVersion)
+    .option("--commit <revision>", "the commit to release", "HEAD")
     .option("--base <image>", "the base image (default: the Dockerfile's, by digest)")
     .option(
       "--oci <file>",
-      "writes OCI archives to be pushed: image.tar also gives image-connect.tar",
+      "write OCI archives to push later; image.tar also creates image-connect.tar",
     )
     .option("--record <file>", "the file that lists the releases", "compose/releases.json");
 }
 
-function problemOf(options: ReleaseOptions, commitGiven: boolean): string | null {
+function findOptionProblem(options: ReleaseOptions, commitGiven: boolean): string | null {
   const { version, image, build, check, base, oci } = options;
   const made = [version, image, build, base].some((option) => option !== undefined) || commitGiven;
   if (options.connectImage !== undefined && image === undefined)
@@ -75,7 +75,7 @@ function problemOf(options: ReleaseOptions, commitGiven: boolean): string | null
   return null;
 }
 
-function semanticVersion(text: string): string {
+function parseVersion(text: string): string {
   if (/^\d+\.\d+\.\d+(?:-[0-9A-Za-z.-]+)?$/.test(text)) return text;
   throw new InvalidArgumentError("Expected a version like 1.2.3 or 1.2.3-rc.1.");
 }
@@ -83,12 +83,12 @@ function semanticVersion(text: string): string {
 /** A registry may have a port. Tags are refused: the digest alone names the image. */
 const repository = /^(?:[a-z0-9.-]+(?::\d+)?\/)?[a-z0-9]+(?:[._/-]+[a-z0-9]+)*$/;
 
-function imageName(text: string): string {
+function parseImageName(text: string): string {
   if (repository.test(text)) return text;
   throw new InvalidArgumentError("Expected an image's name in lower case, without tag and digest.");
 }
 
-function imageByDigest(text: string): string {
+function parseImageDigest(text: string): string {
   const [name = "", digest = ""] = text.split("@");
   if (repository.test(name) && /^sha256:[0-9a-f]{64}$/.test(digest)) return text;
   throw new InvalidArgumentError("Expected name@sha256:… with 64 hex digits, without tag.");

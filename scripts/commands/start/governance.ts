@@ -4,7 +4,7 @@ import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { becomes } from "../../lib/wait.ts";
-import { bookSource, sourceOf, sources } from "../../operations/governance/sources.ts";
+import { findJobBookSource, sources, toEventSource } from "../../operations/governance/sources.ts";
 import { type Answer, get, put } from "../../target/request.ts";
 
 export type DevelopmentChain = {
@@ -43,8 +43,8 @@ export async function followGovernance(
     if (status === unauthorized) throw new Error("permissions are on, and it takes a --token");
     if (status !== ok) throw new Error(`${name}: ${status} ${text}`);
   };
-  if (await isUnknown("jobbook")) await follow("jobbook", await bookSource(rpc, contract));
-  await Promise.all(sources.map((name) => follow(name, sourceOf(parts, name))));
+  if (await isUnknown("jobbook")) await follow("jobbook", await findJobBookSource(rpc, contract));
+  await Promise.all(sources.map((name) => follow(name, toEventSource(parts, name))));
 }
 
 /** Has the members follow the chain's deployment book, unless they follow one. */

@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { tokenOption } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import type { Others } from "../../operations/store/restore.ts";
+import type { ConflictPolicy } from "../../operations/store/restore.ts";
 import { type LocalOptions, type MemberOptions, withClusterOptions } from "../../target/options.ts";
 
 export type Task =
@@ -18,7 +18,7 @@ export type Task =
       readonly kind: "restore";
       readonly file: string;
       readonly prefix: string;
-      readonly others: Others;
+      readonly others: ConflictPolicy;
       readonly leased: boolean;
       readonly acceptLoss: boolean;
     };

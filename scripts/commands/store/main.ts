@@ -5,9 +5,9 @@ import { isDirectory, readDirectory } from "../../operations/store/directory.ts"
 import { type DirectoryKeys, listKeys } from "../../operations/store/directoryKeys.ts";
 import { type Access, type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts";
 import { readSaved, writeSaved } from "../../operations/store/file.ts";
-import { type FormerCounter, restoreCounter } from "../../operations/store/formerCounter.ts";
-import { keysText, type LeftOut, leftOutLines } from "../../operations/store/leftOut.ts";
-import { type Restored, restoreKeys } from "../../operations/store/restore.ts";
+import { type LegacyCounter, restoreCounter } from "../../operations/store/formerCounter.ts";
+import { formatKeyCount, formatLeftOut, type LeftOut } from "../../operations/store/leftOut.ts";
+import { type RestoreResult, restoreKeys } from "../../operations/store/restore.ts";
 import { readKeys } from "../../operations/store/save.ts";
 import { createSelection, type Selection } from "../../operations/store/selection.ts";
 import { judge } from "../../operations/verify/verifyTarget.ts";
@@ -102,7 +102,7 @@ async function restoreFile(etcd: Etcd, task: Of<"restore">): Promise<Result> {
   }
 }
 
-async function restoreFormer(etcd: Etcd, counter: FormerCounter): Promise<Result> {
+async function restoreFormer(etcd: Etcd, counter: LegacyCounter): Promise<Result> {
   await restoreCounter(etcd, counter);
   const { count, keys } = counter;
   const text = `the counter stands at ${count}, and ${keys.length} idempotency keys have the answers they had`;
@@ -126,9 +126,9 @@ async function save(
     keys: count,
     serviceKeysLeftOut: Object.fromEntries(leftOut),
   };
-  const saved = `${keysText(count)} of revision ${revision}`;
+  const saved = `${formatKeyCount(count)} of revision ${revision}`;
   const where = `${count === 1 ? "is" : "are"} in ${file}, unencrypted`;
-  const lines = leftOutLines(leftOut, "To save them, run this again with another file and");
+  const lines = formatLeftOut(leftOut, "To save them, run this again with another file and");
   const rest = lines.length === 0 ? [] : [...lines, notRestored];
   if (file !== "-") {
     const text = [`${saved} ${where}`, ...rest].join("\n");
@@ -138,13 +138,13 @@ async function save(
   return { exitCode: exitCodes.done, document };
 }
 
-function describeRestored({ put, there, kept }: Restored, { counts }: Selection): Result {
+function describeRestored({ put, there, kept }: RestoreResult, { counts }: Selection): Result {
   const { leasedLeftOut: leftOut, servicesLeftOut: ofServices } = counts;
-  const parts = [`${keysText(put)} ${put === 1 ? "was" : "were"} put`];
+  const parts = [`${formatKeyCount(put)} ${put === 1 ? "was" : "were"} put`];
   if (there > 0) parts.push(`${there} were there already`);
   if (leftOut > 0) parts.push(`${leftOut} had leases, and were left out (--leased)`);
   if (kept.length > 0) parts.push(`${kept.length} hold other values, and stayed:`);
-  const rest = leftOutLines(ofServices, "To restore them, run this again with");
+  const rest = formatLeftOut(ofServices, "To restore them, run this again with");
   const text = [parts.join("; "), ...kept, ...rest].join("\n");
   const document = {
     put,

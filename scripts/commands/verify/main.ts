@@ -1,6 +1,6 @@
 /** Checks a cluster from outside: reads the options, asks, examines, and prints the verdict. */
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { documentOf, isAccepted, tableOf } from "../../operations/verify/report.ts";
+import { formatReport, isAccepted, reportToJson } from "../../operations/verify/report.ts";
 import { examineCluster, withMemberNames } from "../../operations/verify/verifyTarget.ts";
 import { parseVerifyOptions } from "./cli.ts";
 
@@ -11,5 +11,5 @@ import { parseVerifyOptions } from "./cli.ts";
 export async function main(args: readonly string[]): Promise<Result> {
   const report = await withMemberNames(await examineCluster(parseVerifyOptions(args)));
   const exitCode = isAccepted(report) ? exitCodes.done : exitCodes.notDone;
-  return { exitCode, document: documentOf(report), text: tableOf(report) };
+  return { exitCode, document: reportToJson(report), text: formatReport(report) };
 }

@@ -1,22 +1,26 @@
-/** `work`: takes jobs from a cluster's market until it is told to stop. */
+/** `runWorker`: takes jobs from a cluster's market until it is told to stop. */
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { keyIn } from "../../lib/key.ts";
 import { say } from "../../lib/terminal.ts";
-import { accountOf } from "../../operations/jobs/account.ts";
+import { createAccount } from "../../operations/jobs/account.ts";
 import {
-  containerProgram,
+  createContainerProgram,
   removeLeftContainers,
   requireDocker,
 } from "../../operations/worker/container.ts";
-import { contentOf } from "../../operations/worker/content.ts";
+import { createContentClient } from "../../operations/worker/content.ts";
 import type { Policy } from "../../operations/worker/device/policy.ts";
 import { settleEarnings } from "../../operations/worker/earnings.ts";
-import { beOnly, ownerOf, removeLeftFolders } from "../../operations/worker/folders.ts";
+import {
+  removeLeftFolders,
+  requireSingleWorker,
+  workerId,
+} from "../../operations/worker/folders.ts";
 import { type Market, openMarket } from "../../operations/worker/market.ts";
-import { memberAt } from "../../operations/worker/member.ts";
-import { wasmProgram } from "../../operations/worker/wasm.ts";
-import { work } from "../../operations/worker/worker.ts";
+import { openMemberWallet } from "../../operations/worker/member.ts";
+import { createWasmProgram } from "../../operations/worker/wasm.ts";
+import { runWorker } from "../../operations/worker/worker.ts";
 import { findChain, findMembers } from "../../target/find.ts";
 import { namedMembers } from "../../target/options.ts";
 import { command, lent, type Parsed } from "./cli.ts";
@@ -30,24 +34,24 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (docker) await requireDocker();
   const { agent, walletSecret } = options;
   const signer =
-    agent === undefined ? await keyIn(options.key) : await memberAt(agent, walletSecret);
+    agent === undefined ? await keyIn(options.key) : await openMemberWallet(agent, walletSecret);
   const market = await openMarket({
     members: await findMembers(options),
     signer,
     contract,
     token: options.token,
   });
-  const owner = ownerOf(market);
-  beOnly(owner);
+  const owner = workerId(market);
+  requireSingleWorker(owner);
   if (docker) await removeLeftContainers(owner);
   await removeLeftFolders(owner);
-  const content = contentOf(market);
+  const content = createContentClient(market);
   const { gpuModel = null, vram: vramMb = 0 } = options;
   const ended = new AbortController();
   const settled = settle(options, market, ended.signal).catch((error: unknown) => {
     say(`what is earned waits for somebody to settle it: ${reasonOf(error)}`);
   });
-  const outcomes = await work({
+  const outcomes = await runWorker({
     market,
     content,
     contact,
@@ -60,8 +64,8 @@ export async function main(args: readonly string[]): Promise<Result> {
     capabilities: { ...lent(options), gpuModel, vramMb, docker, wasm, network: options.network },
     policy: policyOf(options),
     programs: {
-      ...(docker && { docker: containerProgram(owner, options.network) }),
-      ...(wasm && { wasm: wasmProgram(content) }),
+      ...(docker && { docker: createContainerProgram(owner, options.network) }),
+      ...(wasm && { wasm: createWasmProgram(content) }),
     },
   }).finally(() => ended.abort());
   await settled;
@@ -85,7 +89,7 @@ async function settle(options: Parsed, market: Market, ending: AbortSignal): Pro
     return;
   }
   const rpc = await findChain(options, callMsMax);
-  const account = accountOf(await keyIn(options.key), rpc);
+  const account = createAccount(await keyIn(options.key), rpc);
   await settleEarnings({ market, rpc, account, say }, ending);
 }
 

@@ -7,7 +7,7 @@
 import { inflateRawSync } from "node:zlib";
 import * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { followed } from "../../../node/src/services/governance/parameters.ts";
+import { governedParameters } from "../../../node/src/services/governance/parameters.ts";
 import { deploymentBookBytecode } from "../deploymentBook.bytecode.ts";
 import { type Creation, findMissingContracts } from "../factory.ts";
 import { clusterGovernanceBytecode, clusterTokenBytecode } from "../governance.bytecode.ts";
@@ -64,7 +64,7 @@ export const currentBuild: Build = {
     clusterToken: clusterTokenBytecode,
     clusterGovernance: clusterGovernanceBytecode,
   },
-  parameters: followed,
+  parameters: governedParameters,
   votes: {
     supply: 1_000_000,
     proposalThreshold: 1_000,

@@ -6,9 +6,9 @@
 
 import { keyIn } from "../../lib/key.ts";
 import { complain, say } from "../../lib/terminal.ts";
-import { contentOf } from "../../operations/worker/content.ts";
+import { createContentClient } from "../../operations/worker/content.ts";
 import { openMarket } from "../../operations/worker/market.ts";
-import { work } from "../../operations/worker/worker.ts";
+import { runWorker } from "../../operations/worker/worker.ts";
 import { natsProgram } from "./program.ts";
 
 const [member = "", server = "", keyFile = "worker.key"] = process.argv.slice(2);
@@ -29,9 +29,9 @@ const subject = `jobs.dispatch.${market.address}`;
 const shutdown = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => shutdown.abort());
 say(`jobs go to ${subject}`);
-await work({
+await runWorker({
   market,
-  content: contentOf(market),
+  content: createContentClient(market),
   programs: { docker: natsProgram(server, subject) },
   capabilities: { ...machine, docker: true, wasm: false },
   contact: null,

@@ -8,7 +8,7 @@ import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import type { Ended, Program, Task } from "../../operations/worker/program.ts";
+import type { Program, ProgramExit, Task } from "../../operations/worker/program.ts";
 import { request } from "./request.ts";
 
 const reply = z.object({
@@ -21,7 +21,10 @@ const reply = z.object({
 const replyMsMax = 3_600_000;
 
 export function natsProgram(server: string, subject: string): Program {
-  async function run({ description, env, output }: Task, signal: AbortSignal): Promise<Ended> {
+  async function run(
+    { description, env, output }: Task,
+    signal: AbortSignal,
+  ): Promise<ProgramExit> {
     const { id: jobId, image: dockerImage, inputs, command } = description;
     if (Object.keys(env).length > 0) throw new Error("secret variables are not sent over NATS");
     const message = { jobId, dockerImage, inputFileCID: inputs[0] ?? "", inputs, command };

@@ -1,7 +1,7 @@
 /** etcd's JSON gateway, for single calls: a write, and a read that shows how far a member has caught up. */
 import { z } from "zod";
 import { post } from "../../target/request.ts";
-import type { Target } from "./subject.ts";
+import type { HttpRequest } from "./subject.ts";
 
 /** JSON has 64-bit numbers as strings. */
 const putSchema = z.object({ header: z.object({ revision: z.string() }) });
@@ -58,6 +58,6 @@ export async function call(
 
 const key = Buffer.from("recovery").toString("base64");
 
-function toTarget(url: string, path: string, request: object): Target {
+function toTarget(url: string, path: string, request: object): HttpRequest {
   return { url: `${url}/v3/${path}`, method: "POST", body: JSON.stringify(request) };
 }

@@ -1,7 +1,7 @@
-/** The benchmark's subject: a replicated service of three members on this machine. */
+/** The system under test of a benchmark: a replicated service of three members on this machine. */
 import type { PeerNetwork } from "./recovery/network.ts";
 
-export type Target = {
+export type HttpRequest = {
   readonly url: string;
   readonly method: "GET" | "POST";
   /** JSON text; `null` for none. */
@@ -14,7 +14,7 @@ export type Member = {
   pid(): number | null;
 };
 
-export type Subject = {
+export type BenchSystem = {
   readonly name: string;
   readonly members: readonly Member[];
   /** Where clients reach the members, in the same order. */
@@ -24,46 +24,46 @@ export type Subject = {
   /** Position of the member that leads. */
   leader(): Promise<number>;
   /** One durable write, sent to that member. */
-  write(position: number): Target;
+  write(position: number): HttpRequest;
   /** A read of that member's own state, which may be old. */
-  localRead(position: number): Target;
+  localRead(position: number): HttpRequest;
   /** A write's position in the history, from its acknowledgement. Later writes have higher ones. */
-  writtenAt(acknowledgement: unknown): number;
-  /** The position of the newest write that a local read shows, taken from its answer. */
-  shownAt(answer: unknown): number;
+  writePosition(acknowledgement: unknown): number;
+  /** The position of the newest write that a local read shows, taken from its response. */
+  visiblePosition(response: unknown): number;
   /** SIGKILL resolves once the process is gone, other signals at once. */
   signal(position: number, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): Promise<void>;
   /** Starts a killed member again. */
   restart(position: number): Promise<void>;
   /** Resolves once the member takes part. @throws Error if that takes too long */
   ready(position: number): Promise<void>;
-  /** Can cut members off from each other; `null`: nothing is in their path. */
+  /** Can cut members off from each other; `null` if there is no proxy between them. */
   readonly network: PeerNetwork | null;
   stop(): Promise<void>;
 };
 
-export type GrowingSubject = Subject & {
+export type GrowingSubject = BenchSystem & {
   /** Adds a member with an empty disk to the end of `members` and `urls`. Resolves once its process runs. */
   addMember(): Promise<void>;
 };
 
 /** @returns whether the service acknowledged the request */
-export async function send(target: Target, signal: AbortSignal): Promise<boolean> {
-  return (await ask(target, signal)) !== null;
+export async function send(target: HttpRequest, signal: AbortSignal): Promise<boolean> {
+  return (await fetchJson(target, signal)) !== null;
 }
 
-/** @returns the JSON answer; `null` if the service refused, or did not answer */
-export async function ask(target: Target, signal: AbortSignal): Promise<unknown> {
+/** @returns the JSON response; `null` if the service rejected the request or did not respond */
+export async function fetchJson(target: HttpRequest, signal: AbortSignal): Promise<unknown> {
   const { url, method, body } = target;
   try {
-    const answer = await fetch(url, {
+    const response = await fetch(url, {
       method,
       body,
       ...(body === null ? {} : { headers: { "content-type": "application/json" } }),
       signal,
     });
-    const text = await answer.text();
-    return answer.ok ? JSON.parse(text) : null;
+    const text = await response.text();
+    return response.ok ? JSON.parse(text) : null;
   } catch {
     return null;
   }

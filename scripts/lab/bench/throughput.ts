@@ -6,7 +6,7 @@ import { type Usage, usageOf } from "../../lib/usage.ts";
 import type { ClosedLoopResult } from "./load/closedLoop.ts";
 import type { Workload } from "./load/etcd/workloads.ts";
 import { etcdLoad } from "./load/workers.ts";
-import type { Subject } from "./subject.ts";
+import type { BenchSystem } from "./subject.ts";
 
 export type Step = {
   readonly workload: Workload;
@@ -22,20 +22,20 @@ export type Measurement = ClosedLoopResult &
   };
 
 /** Each load is run this often when two subjects take turns: A B B A A B. */
-const roundsInTurns = 3;
+const alternatingRounds = 3;
 
 /** Puts keys for that many seconds, so that V8 compiles the code that runs often. */
-export async function warmUp(subjects: readonly Subject[], seconds: number): Promise<void> {
+export async function warmUp(subjects: readonly BenchSystem[], seconds: number): Promise<void> {
   const step: Step = { workload: "put", connections: 64, seconds };
   for (const subject of subjects) await measure(subject, step);
 }
 
 /** @returns one measurement for each subject, in their order */
-export async function inTurns(
-  subjects: readonly Subject[],
+export async function measureAlternately(
+  subjects: readonly BenchSystem[],
   step: Step,
 ): Promise<readonly Measurement[]> {
-  const rounds = subjects.length > 1 ? roundsInTurns : 1;
+  const rounds = subjects.length > 1 ? alternatingRounds : 1;
   const measured: Measurement[][] = subjects.map(() => []);
   for (let round = 0; round < rounds; round++) {
     const turns = [...subjects.entries()];
@@ -51,18 +51,18 @@ export async function inTurns(
   return measured.map(combine);
 }
 
-export async function measure(subject: Subject, step: Step): Promise<Measurement> {
+export async function measure(subject: BenchSystem, step: Step): Promise<Measurement> {
   const urls = subject.urls.map((url) => url.replace("://", `://:${subject.token ?? ""}@`));
   const leader = await subject.leader();
   if (leader < 0) throw new Error(`${subject.name} has no leader`);
-  const before = usagesOf(subject);
+  const before = readUsages(subject);
   const { workload, connections } = step;
   const result = await etcdLoad({
     ...step,
     leader: urls[leader] ?? "",
     follower: urls[(leader + 1) % urls.length] ?? "",
   });
-  const after = usagesOf(subject);
+  const after = readUsages(subject);
   const micros = after.map((usage, position) => {
     const seconds = (usage?.cpuSeconds ?? 0) - (before[position]?.cpuSeconds ?? 0);
     return (1e6 * seconds) / (result.perSecond * result.elapsedSeconds);
@@ -73,7 +73,7 @@ export async function measure(subject: Subject, step: Step): Promise<Measurement
 }
 
 /** The usage of each member, in their order; null for one that does not run. */
-export function usagesOf({ members }: Subject): readonly (Usage | null)[] {
+export function readUsages({ members }: BenchSystem): readonly (Usage | null)[] {
   return members.map(usageOf);
 }
 
@@ -81,9 +81,9 @@ export function usagesOf({ members }: Subject): readonly (Usage | null)[] {
 export function combine(runs: readonly Measurement[]): Measurement {
   const [first] = runs;
   if (first === undefined) throw new Error("there is no run to combine");
-  const median = (figureOf: (run: Measurement) => number) =>
+  const median = (getFigure: (run: Measurement) => number) =>
     percentile(
-      runs.map(figureOf).sort((a, b) => a - b),
+      runs.map(getFigure).sort((a, b) => a - b),
       0.5,
     );
   return {

@@ -27,7 +27,7 @@ export type Operation = {
   readonly term: number | null;
   /** Position of the node that was asked last. */
   readonly node: number;
-  /** When the last attempt was sent, which alone was answered. */
+  /** When the last attempt was sent. Only that attempt got a response. */
   readonly askedNs: number;
   readonly attempts: number;
   /** The last failure: a problem document's code, or the connection's error. */

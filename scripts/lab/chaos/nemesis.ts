@@ -1,18 +1,18 @@
-/** Carries out a schedule: strikes, holds, heals, and waits until the cluster is well again. */
+/** Executes a schedule: injects each fault, holds it, heals it, and waits until the cluster is healthy again. */
 import { setTimeout as delay } from "node:timers/promises";
 import { reasonOf } from "../../lib/failure.ts";
 import { randomOf } from "../../lib/random.ts";
 import { becomes } from "../../lib/wait.ts";
 import type { Subject } from "../subject.ts";
 import type { LongReadClient } from "./clients/longReadClient.ts";
-import type { Stage } from "./faults/fault.ts";
+import type { FaultContext } from "./faults/fault.ts";
 import type { Recorder } from "./history.ts";
 import type { Watch } from "./observe/watch.ts";
-import type { Wellness } from "./observe/wellness.ts";
-import { describeTarget, type Planned } from "./schedule/schedule.ts";
+import type { HealthCheck } from "./observe/wellness.ts";
+import { describeTarget, type PlannedFault } from "./schedule/schedule.ts";
 
 /** One fault as it happened. */
-export type Strike = {
+export type FaultRecord = {
   readonly number: number;
   readonly name: string;
   /** The target in the schedule's terms, and as a position: histories count nodes from 0. */
@@ -28,7 +28,7 @@ export type Strike = {
   readonly affected: readonly number[];
   readonly writesGoOn: boolean;
   readonly detail: string | null;
-  /** Why it did not strike; `null` when it did. */
+  /** Why it was not injected; `null` if it was. */
   readonly skipped: string | null;
   /** Why it could not be healed; `null` when it was. */
   readonly unhealed: string | null;
@@ -36,91 +36,94 @@ export type Strike = {
 
 export type NemesisOptions = {
   readonly subject: Subject;
-  readonly schedule: readonly Planned[];
+  readonly schedule: readonly PlannedFault[];
   readonly watch: Watch;
-  readonly wellness: Wellness;
+  readonly health: HealthCheck;
   readonly recorder: Recorder;
   readonly write: (node: number) => void;
   readonly longReads: LongReadClient;
-  /** Called before each strike: restarted nodes show no entries from before their last snapshot. */
+  /** Called before each fault: restarted nodes show no entries from before their last snapshot. */
   readonly readLogs: () => Promise<void>;
   /** Called with each fault as it begins, and with null after the last one. */
-  readonly onStrike: (planned: Planned | null) => void;
+  readonly onFault: (planned: PlannedFault | null) => void;
   /** Once this is aborted, no further fault begins. */
   readonly signal: AbortSignal;
 };
 
 export type NemesisOutcome = {
-  readonly strikes: readonly Strike[];
+  readonly strikes: readonly FaultRecord[];
   /** Why the run ended early; `null` when it did not. */
   readonly stuck: string | null;
 };
 
 /** Far more than it takes on a machine of its own: a shared one may be ten times slower. */
-export const wellWithinMs = 120_000;
-const leadsWithinMs = 5_000;
+export const recoveryTimeoutMs = 120_000;
+const leaderTimeoutMs = 5_000;
 
 export async function runNemesis(options: NemesisOptions): Promise<NemesisOutcome> {
-  const { schedule, signal, recorder, onStrike, wellness } = options;
-  const strikes: Strike[] = [];
+  const { schedule, signal, recorder, onFault, health } = options;
+  const strikes: FaultRecord[] = [];
   const beganMs = performance.now();
   for (const planned of schedule) {
     const waitMs = planned.atMs - (performance.now() - beganMs);
     await delay(Math.max(0, waitMs), undefined, { signal }).catch(() => undefined);
     if (signal.aborted) break;
     await options.readLogs();
-    onStrike(planned);
-    const struck = await strikeOnce(options, planned);
-    const { unhealed } = struck;
-    const well = unhealed === null && (await wellness.becomesWell(wellWithinMs));
-    strikes.push({ ...struck, wellNs: well ? recorder.nowNs() : null });
-    onStrike(null);
-    if (well) continue;
-    const why = unhealed ?? (await wellness.why());
+    onFault(planned);
+    const injected = await injectAndHeal(options, planned);
+    const { unhealed } = injected;
+    const isHealthy = unhealed === null && (await health.becomesHealthy(recoveryTimeoutMs));
+    strikes.push({ ...injected, wellNs: isHealthy ? recorder.nowNs() : null });
+    onFault(null);
+    if (isHealthy) continue;
+    const why = unhealed ?? (await health.why());
     return { strikes, stuck: `after ${planned.fault.name}: ${why}` };
   }
   return { strikes, stuck: null };
 }
 
-async function strikeOnce(
+async function injectAndHeal(
   options: NemesisOptions,
-  planned: Planned,
-): Promise<Omit<Strike, "wellNs">> {
+  planned: PlannedFault,
+): Promise<Omit<FaultRecord, "wellNs">> {
   const { subject, recorder } = options;
   const { fault, number, atMs, holdMs, target } = planned;
-  const stage = stageFor(options, planned);
+  const context = createFaultContext(options, planned);
   const known = {
     number,
     name: fault.name,
     target: describeTarget(planned),
-    position: stage.target - 1,
+    position: context.target - 1,
     plannedMs: atMs,
     startedNs: recorder.nowNs(),
     writesGoOn: fault.writesGoOn(target),
   };
   const missing = fault.needs.flatMap((ability) => subject.lacks.get(ability) ?? []);
   const beganMs = performance.now();
-  const struck = missing[0] ?? (await fault.strike(stage).catch(reasonOf));
-  if (typeof struck === "string") {
+  const injected = missing[0] ?? (await fault.inject(context).catch(reasonOf));
+  if (typeof injected === "string") {
     const nowNs = recorder.nowNs();
     const times = { healNs: nowNs, healedNs: nowNs };
     const nothing = { affected: [], detail: null, unhealed: null };
-    return { ...known, ...times, ...nothing, skipped: struck };
+    return { ...known, ...times, ...nothing, skipped: injected };
   }
   const leftMs = Math.max(0, beganMs + holdMs - performance.now());
   await delay(leftMs, undefined, { signal: options.signal }).catch(() => undefined);
   const healNs = recorder.nowNs();
-  const unhealed = await struck.heal().then(() => null, reasonOf);
-  const affected = struck.affected.map((node) => node - 1);
-  const { detail = null } = struck;
+  const unhealed = await injected.heal().then(() => null, reasonOf);
+  const affected = injected.affected.map((node) => node - 1);
+  const { detail = null } = injected;
   const times = { healNs, healedNs: recorder.nowNs() };
   return { ...known, ...times, affected, detail, skipped: null, unhealed };
 }
 
-function stageFor(options: NemesisOptions, { offset, seed, holdMs }: Planned): Stage {
+function createFaultContext(
+  options: NemesisOptions,
+  { offset, seed, holdMs }: PlannedFault,
+): FaultContext {
   const { subject, watch, write, longReads } = options;
-  const leaderNow = () => (watch.leader() ?? watch.lastLeader()) + 1;
-  const leader = leaderNow();
+  const currentLeader = () => (watch.leader() ?? watch.lastLeader()) + 1;
+  const leader = currentLeader();
   return {
     subject,
     random: randomOf(seed),
@@ -129,8 +132,8 @@ function stageFor(options: NemesisOptions, { offset, seed, holdMs }: Planned): S
     holdMs,
     write: (node) => write(node - 1),
     longReads,
-    leaderNow,
-    untilLeads: async (node) =>
-      void (await becomes(() => watch.leader() === node - 1, leadsWithinMs)),
+    currentLeader,
+    waitForLeader: async (node) =>
+      void (await becomes(() => watch.leader() === node - 1, leaderTimeoutMs)),
   };
 }

@@ -12,17 +12,17 @@ import { startJobClients } from "./clients/jobClients.ts";
 import { createLongReadClient, type LongReadClient } from "./clients/longReadClient.ts";
 import { startStoreClients } from "./clients/storeClients.ts";
 import { createRecorder, type Recorder } from "./history.ts";
-import type { Evidence, Final, FinalState } from "./judge/evidence.ts";
+import type { Evidence, FinalState, NodeFinalState } from "./judge/evidence.ts";
 import { type NemesisOutcome, runNemesis } from "./nemesis.ts";
 import { createLogs, type LogEntry, type Logs, type UnreadLog } from "./observe/logs.ts";
 import { watchProcessor } from "./observe/processor.ts";
 import { type Sample, type Watch, watchNodes } from "./observe/watch.ts";
-import { type Wellness, watchWellness } from "./observe/wellness.ts";
-import type { Planned } from "./schedule/schedule.ts";
+import { createHealthCheck, type HealthCheck } from "./observe/wellness.ts";
+import type { PlannedFault } from "./schedule/schedule.ts";
 
 export type RunOptions = {
   readonly subject: Subject;
-  readonly schedule: readonly Planned[];
+  readonly schedule: readonly PlannedFault[];
   readonly seed: number;
   readonly clientCount: number;
   /** Each client's pause between operations, on average. */
@@ -39,7 +39,7 @@ export type Progress = {
   readonly counts: ReturnType<Recorder["counts"]>;
   readonly leader: number | null;
   readonly term: number;
-  readonly fault: Planned | null;
+  readonly fault: PlannedFault | null;
 };
 
 export type Run = {
@@ -51,9 +51,9 @@ export type Run = {
 
 const progressEveryMs = 250;
 const logsEveryMs = 500;
-const wellAtFirstMs = 60_000;
+const initialHealthTimeoutMs = 60_000;
 const settleMs = 60_000;
-const wholeLogsMs = 20_000;
+const readLogsTimeoutMs = 20_000;
 
 export async function run(options: RunOptions): Promise<Run> {
   const { subject, durationMs, signal, seed, pauseMs } = options;
@@ -62,37 +62,37 @@ export async function run(options: RunOptions): Promise<Run> {
   const watch = watchNodes(nodes, recorder.nowNs);
   const processor = watchProcessor(recorder.nowNs);
   const logs = createLogs(nodes);
-  const ending = new AbortController();
-  const clients = startClients(options, recorder, ending.signal);
+  const stopping = new AbortController();
+  const clients = startClients(options, recorder, stopping.signal);
   const store = startStoreClients({
     nodes,
     random: randomOf(seed).fork(0),
     pauseMs,
     nowNs: recorder.nowNs,
-    signal: ending.signal,
+    signal: stopping.signal,
   });
   const longReads = createLongReadClient({ nodes, watchedRevision: store.watchedRevision });
   const flags = runFlagClients({
     nodes,
     pauseMs,
     nowNs: recorder.nowNs,
-    signal: ending.signal,
+    signal: stopping.signal,
     random: randomOf(seed).fork(1_000),
   });
   const jobs = startJobClients({
     nodes,
     pauseMs,
     nowNs: recorder.nowNs,
-    signal: ending.signal,
+    signal: stopping.signal,
     random: randomOf(seed).fork(2_000),
   });
-  const deployment = startDeployment(options, recorder, ending.signal);
-  const reading = keepReading(logs, ending.signal);
-  const write = writerOf(options, recorder);
+  const deployment = startDeployment(options, recorder, stopping.signal);
+  const reading = keepReading(logs, stopping.signal);
+  const write = createWriter(options, recorder);
   const beganMs = performance.now();
 
   const readLogs = async () => void (await logs.readAll(false));
-  const outcome = await strikeAll(options, {
+  const outcome = await runSchedule(options, {
     recorder,
     watch,
     write: write.begin,
@@ -103,7 +103,7 @@ export async function run(options: RunOptions): Promise<Run> {
   const leftMs = outcome.stuck === null ? durationMs - (performance.now() - beganMs) : 0;
   await delay(Math.max(0, leftMs), undefined, { signal }).catch(() => undefined);
 
-  ending.abort();
+  stopping.abort();
   await Promise.all([...clients, write.settled()]);
   const lengthNs = recorder.nowNs();
   // This comes before the other reads: leases that end still change the log.
@@ -111,7 +111,7 @@ export async function run(options: RunOptions): Promise<Run> {
     ...([store.settled(), jobs.settled(), deployment?.settled() ?? null] as const),
   ]);
   await reading;
-  const rest = await lookAtRest(nodes, logs);
+  const rest = await readFinalEvidence(nodes, logs);
   await watch.stop();
   processor.stop();
   const evidence: Evidence = {
@@ -151,7 +151,7 @@ function startDeployment(
   return workloads === null ? null : startDeploymentClient({ nodes, workloads, nowNs, signal });
 }
 
-type Watching = {
+type Observers = {
   readonly recorder: Recorder;
   readonly watch: Watch;
   readonly write: (node: number) => void;
@@ -160,42 +160,45 @@ type Watching = {
   readonly deployment: DeploymentClient | null;
 };
 
-/** Carries out the schedule on a cluster that is well, and reports progress. */
-async function strikeAll(options: RunOptions, watching: Watching): Promise<NemesisOutcome> {
+/** Executes the schedule once the cluster is healthy, and reports progress. */
+async function runSchedule(options: RunOptions, observers: Observers): Promise<NemesisOutcome> {
   const { subject, schedule, onProgress, signal } = options;
-  const { recorder, watch } = watching;
-  const wellness = bothOf(watchWellness(subject.nodes, recorder), watching.deployment);
+  const { recorder, watch } = observers;
+  const health = combineHealthChecks(
+    createHealthCheck(subject.nodes, recorder),
+    observers.deployment,
+  );
   const beganMs = performance.now();
-  let fault: Planned | null = null;
-  const telling = setInterval(() => {
+  let fault: PlannedFault | null = null;
+  const progressTimer = setInterval(() => {
     const leader = watch.leader();
     const term = leader === null ? 0 : (watch.latest(leader)?.term ?? 0);
     const elapsedMs = performance.now() - beganMs;
     onProgress({ elapsedMs, counts: recorder.counts(), leader, term, fault });
   }, progressEveryMs);
-  const onStrike = (planned: Planned | null) => {
+  const onFault = (planned: PlannedFault | null) => {
     fault = planned;
   };
   try {
-    if (!(await wellness.becomesWell(wellAtFirstMs))) {
-      return { strikes: [], stuck: `before any fault: ${await wellness.why()}` };
+    if (!(await health.becomesHealthy(initialHealthTimeoutMs))) {
+      return { strikes: [], stuck: `before any fault: ${await health.why()}` };
     }
-    return await runNemesis({ ...watching, subject, schedule, wellness, onStrike, signal });
+    return await runNemesis({ ...observers, subject, schedule, health, onFault, signal });
   } finally {
-    clearInterval(telling);
+    clearInterval(progressTimer);
   }
 }
 
 /** Combines two checks. The second begins once the first succeeds. */
-function bothOf(first: Wellness, second: Wellness | null): Wellness {
+function combineHealthChecks(first: HealthCheck, second: HealthCheck | null): HealthCheck {
   if (second === null) return first;
-  let isFirstWell = false;
+  let isFirstHealthy = false;
   return {
-    async becomesWell(withinMs) {
-      isFirstWell = await first.becomesWell(withinMs);
-      return isFirstWell && (await second.becomesWell(withinMs));
+    async becomesHealthy(withinMs) {
+      isFirstHealthy = await first.becomesHealthy(withinMs);
+      return isFirstHealthy && (await second.becomesHealthy(withinMs));
     },
-    why: () => (isFirstWell ? second : first).why(),
+    why: () => (isFirstHealthy ? second : first).why(),
   };
 }
 
@@ -207,7 +210,7 @@ async function keepReading(logs: Logs, signal: AbortSignal): Promise<void> {
 }
 
 /** Makes the writes that faults ask for. Each is recorded like one of a client of its own. */
-function writerOf({ subject, clientCount }: RunOptions, recorder: Recorder) {
+function createWriter({ subject, clientCount }: RunOptions, recorder: Recorder) {
   const pending: Promise<void>[] = [];
   return {
     begin(node: number): void {
@@ -219,12 +222,12 @@ function writerOf({ subject, clientCount }: RunOptions, recorder: Recorder) {
 }
 
 /** Reads each log from its beginning. A part that did not come in time is asked for again. */
-async function readWhole(logs: Logs): Promise<readonly UnreadLog[]> {
+async function readWholeLogs(logs: Logs): Promise<readonly UnreadLog[]> {
   let unread: readonly UnreadLog[] = [];
   await becomes(async () => {
     unread = await logs.readAll(true);
     return unread.length === 0;
-  }, wholeLogsMs);
+  }, readLogsTimeoutMs);
   return unread;
 }
 
@@ -237,23 +240,26 @@ const receiptSchema = z.object({
 });
 const counterSchema = z.object({ value: z.number() });
 
-/** Reads what the nodes hold once the clients are silent. */
-async function lookAtRest(
+/** Reads what the nodes hold once the clients have stopped. */
+async function readFinalEvidence(
   nodes: readonly SubjectNode[],
   logs: Logs,
 ): Promise<Pick<Evidence, "unread" | "finals">> {
-  await finalsOf(nodes, logs);
-  const unread = await readWhole(logs);
+  await waitForFinalStates(nodes, logs);
+  const unread = await readWholeLogs(logs);
   // Timers of services still write, so the states have to be as new as the logs.
-  return { unread, finals: await finalsOf(nodes, logs) };
+  return { unread, finals: await waitForFinalStates(nodes, logs) };
 }
 
-/** Once the clients are silent, waits until all nodes hold the same, if they ever do. */
-async function finalsOf(nodes: readonly SubjectNode[], logs: Logs): Promise<readonly Final[]> {
+/** Once the clients have stopped, waits until all nodes hold the same, if they ever do. */
+async function waitForFinalStates(
+  nodes: readonly SubjectNode[],
+  logs: Logs,
+): Promise<readonly NodeFinalState[]> {
   const until = performance.now() + settleMs;
   for (;;) {
     await logs.readAll(false);
-    const finals = await Promise.all(nodes.map(finalOf));
+    const finals = await Promise.all(nodes.map(fetchFinalState));
     const last = logs.entries().at(-1);
     if (finals.every((final) => isSettled(final, finals, last))) return finals;
     if (performance.now() > until) return finals;
@@ -263,23 +269,23 @@ async function finalsOf(nodes: readonly SubjectNode[], logs: Logs): Promise<read
 
 /** A log at rest ends with a checkpoint. If another entry is last, one is yet to come. */
 function isSettled(
-  final: Final,
-  [first]: readonly Final[],
+  final: NodeFinalState,
+  [first]: readonly NodeFinalState[],
   last: Pick<LogEntry, "index" | "kind"> | undefined,
 ): boolean {
   if (first === undefined || "unseen" in first || "unseen" in final) return false;
   const { appliedIndex, checkpoint } = final;
   const same = checkpoint?.index === first.checkpoint?.index;
-  const atRest = last?.kind === "checkpoint" && appliedIndex >= last.index;
-  return atRest && checkpoint !== null && same;
+  const isLogIdle = last?.kind === "checkpoint" && appliedIndex >= last.index;
+  return isLogIdle && checkpoint !== null && same;
 }
 
-async function finalOf({ name, url }: SubjectNode): Promise<Final> {
-  return { node: name, ...(await stateAt(url).catch(unseen)) };
+async function fetchFinalState({ name, url }: SubjectNode): Promise<NodeFinalState> {
+  return { node: name, ...(await fetchState(url).catch(unseen)) };
 }
 
-/** @throws Error if the node does not answer, or has not found its place yet */
-async function stateAt(url: string): Promise<FinalState> {
+/** @throws Error if the node does not answer, or has not joined yet */
+async function fetchState(url: string): Promise<FinalState> {
   const [{ appliedIndex, checkpoint: newest }, { value }] = await Promise.all([
     get(url, "/status", statusSchema),
     get(url, "/counter?consistency=local", counterSchema),
@@ -294,6 +300,6 @@ async function get<T>(url: string, path: string, schema: z.ZodType<T>): Promise<
   const reply = await call({ url: `${url}${path}`, ...options });
   if (reply.outcome !== "ok") throw new Error(`${path}: ${reply.error}`);
   const { data } = schema.safeParse(reply.body);
-  if (data === undefined) throw new Error(`${path}: an answer that cannot be read`);
+  if (data === undefined) throw new Error(`${path}: the response cannot be parsed`);
   return data;
 }

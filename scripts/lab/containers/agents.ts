@@ -7,42 +7,43 @@ import { workOn } from "../../target/docker/runOnVolumes.ts";
 import type { AgentFaults } from "../breakable.ts";
 import { kill, start } from "./containers.ts";
 
-const bringSocketsBack =
+const restoreSocketsScript =
   `for folder in ${paths.sockets}/node*; do if [ -e "$folder/dstack.sock.away" ]; then ` +
   'mv "$folder/dstack.sock.away" "$folder/dstack.sock" && echo "$folder"; fi; done';
 
 export type AgentsOptions = {
-  readonly partsNow: () => Promise<Parts>;
+  readonly inspect: () => Promise<Parts>;
   readonly say: (line: string) => void;
 };
 
-export function containerAgents({ partsNow, say }: AgentsOptions): AgentFaults {
+export function containerAgents({ inspect, say: log }: AgentsOptions): AgentFaults {
   return {
     async stop() {
-      await kill((await partsNow()).simulator.name);
-      say("guest agents killed");
+      await kill((await inspect()).simulator.name);
+      log("guest agents killed");
     },
     async hide(number) {
-      const { simulator } = await partsNow();
+      const { simulator } = await inspect();
       const socket = `${paths.sockets}/${nodeName(number)}/dstack.sock`;
       // The agent goes on listening, under a name that nobody looks for.
       const script = `if [ -S ${socket} ]; then mv ${socket} ${socket}.away && echo hidden; fi`;
       const output = simulator.status === "running" ? await sh(simulator.name, script) : "";
-      if (output === "") throw new ChangeError(`${nodeName(number)}'s guest agent is away already`);
-      say(`${nodeName(number)}'s guest agent is away`);
+      if (output === "")
+        throw new ChangeError(`${nodeName(number)}'s guest agent is already unreachable`);
+      log(`${nodeName(number)}'s guest agent is away`);
     },
-    async bringBack() {
-      const { simulator, nodes } = await partsNow();
+    async restore() {
+      const { simulator, nodes } = await inspect();
       const [node] = nodes;
       if (node === undefined) return false;
       // This comes before their restart, which replaces sockets without a listener.
-      const back = await workOn(node, [bringSocketsBack]);
-      for (const [, name] of back.matchAll(/(node\d+)$/gm)) {
-        say(`${name}'s guest agent is back`);
+      const restored = await workOn(node, [restoreSocketsScript]);
+      for (const [, name] of restored.matchAll(/(node\d+)$/gm)) {
+        log(`${name}'s guest agent is back`);
       }
-      if (simulator.status === "running") return back !== "";
+      if (simulator.status === "running") return restored !== "";
       await start(simulator.name);
-      say("guest agents started");
+      log("guest agents started");
       return true;
     },
   };

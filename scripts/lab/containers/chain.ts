@@ -8,31 +8,36 @@ import { start, stop } from "./containers.ts";
 
 /** The chain writes its state when it is asked to end. */
 const graceSeconds = 10;
-const answersWithinMs = 60_000;
+const startTimeoutMs = 60_000;
 
 export type ChainOptions = {
   readonly container: string;
   readonly rpc: Endpoint;
-  readonly contractNow: () => Promise<string>;
+  readonly getContract: () => Promise<string>;
   readonly say: (line: string) => void;
 };
 
-export function containerChain({ container, rpc, contractNow, say }: ChainOptions): ChainFaults {
+export function containerChain({
+  container,
+  rpc,
+  getContract,
+  say: log,
+}: ChainOptions): ChainFaults {
   return {
-    ...blocksOf(rpc, contractNow),
+    ...blocksOf(rpc, getContract),
     async stop() {
       await stop(container, graceSeconds);
-      say("chain stopped");
+      log("chain stopped");
     },
     async start() {
       await start(container);
-      const answers = () =>
+      const isReachable = () =>
         headOf(rpc).then(
           () => true,
           () => false,
         );
-      if (await becomes(answers, answersWithinMs)) return say("chain started");
-      throw new ChangeError(`the chain did not answer within ${answersWithinMs / 1_000} s`);
+      if (await becomes(isReachable, startTimeoutMs)) return log("chain started");
+      throw new ChangeError(`the chain did not answer within ${startTimeoutMs / 1_000} s`);
     },
     blockTimeSeconds: null,
   };

@@ -14,7 +14,7 @@ import { connect } from "./networks.ts";
 import { copyDisk, copyPath } from "./volumes.ts";
 
 /** No port of a clone is published, so it is asked from within, where no certificate needs a check. */
-const question =
+const statusProbeScript =
   "process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0';" +
   "fetch(new URL(process.env.ENDPOINT).protocol + '//127.0.0.1:8080/status')" +
   ".then((answer) => answer.json())" +
@@ -22,67 +22,67 @@ const question =
 
 export type ClonesOptions = {
   readonly project: string;
-  readonly partsNow: () => Promise<Parts>;
+  readonly inspect: () => Promise<Parts>;
   /** Docker's name of the network on which nodes reach the chain. */
   readonly back: string;
   readonly meshes: readonly Mesh[];
   /** Called for a clone that has ended, before its container is removed. */
-  readonly ended: (clone: NodePart) => Promise<void>;
+  readonly onEnded: (clone: NodePart) => Promise<void>;
   readonly say: (line: string) => void;
 };
 
 export function containerClones(options: ClonesOptions): CloneFaults {
-  const { project, partsNow, back, meshes, ended, say } = options;
-  const nameOf = (number: number) => `${project}-${cloneName(number)}`;
+  const { project, inspect, back: chainNetwork, meshes, onEnded, say: log } = options;
+  const containerName = (number: number) => `${project}-${cloneName(number)}`;
 
   async function remove(clone: NodePart): Promise<void> {
     await kill(clone.name);
-    await ended(clone);
+    await onEnded(clone);
     await docker(["rm", clone.name]);
   }
 
   return {
     async prepare(number) {
-      const parts = await partsNow();
+      const parts = await inspect();
       if (parts.clones.some((clone) => clone.number === number && clone.status === "running")) {
         throw new ChangeError(`${cloneName(number)} runs already; heal ends it`);
       }
       await copyDisk(nodeIn(parts, number), "clones");
     },
     async start(number) {
-      const parts = await partsNow();
+      const parts = await inspect();
       // A clone that has ended by itself still has its container.
       for (const old of parts.clones) if (old.number === number) await remove(old);
       const node = nodeIn(parts, number);
-      await docker(creationOf(node, nameOf(number), back));
+      await docker(buildCreateArgs(node, containerName(number), chainNetwork));
       // Members find it by the name of its original: docker gives them both addresses in turn.
       for (const network of node.addresses.keys()) {
         const isMesh = meshes.some((mesh) => mesh.network === network);
-        const alias = isMesh ? meshName(node) : nameOf(number);
-        if (network !== back) await connect(network, nameOf(number), alias);
+        const alias = isMesh ? meshName(node) : containerName(number);
+        if (network !== chainNetwork) await connect(network, containerName(number), alias);
       }
-      await start(nameOf(number));
-      const asks = ["exec", nameOf(number), "node", "--eval", question];
-      const answers = () =>
-        docker(asks)
+      await start(containerName(number));
+      const probeArgs = ["exec", containerName(number), "node", "--eval", statusProbeScript];
+      const isReady = () =>
+        docker(probeArgs)
           .then(() => true)
           .catch(() => false);
-      await becomes(answers, cloneReadyWithinMs);
-      say(`${cloneName(number)} started beside ${nodeName(number)}`);
+      await becomes(isReady, cloneReadyWithinMs);
+      log(`${cloneName(number)} started beside ${nodeName(number)}`);
     },
     async endAll() {
-      for (const clone of (await partsNow()).clones) {
+      for (const clone of (await inspect()).clones) {
         await remove(clone);
-        say(`${cloneName(clone.number)} ended`);
+        log(`${cloneName(clone.number)} ended`);
       }
     },
   };
 }
 
 /** Like the original that compose made, but with another disk, and without published ports. */
-function creationOf(node: NodePart, name: string, network: string): readonly string[] {
+function buildCreateArgs(node: NodePart, name: string, network: string): readonly string[] {
   // So `docker compose down` removes it with the others, and `up` as one too many.
-  const given = { ...node.labels, [labels.number]: "2", [labels.clone]: "yes" };
+  const cloneLabels = { ...node.labels, [labels.number]: "2", [labels.clone]: "yes" };
   const environment = new Map([...node.environment, ["DATA_DIR", copyPath("clones", node.number)]]);
   // The file is on a volume of the original, whose programs read it.
   environment.delete("SHARED_PORTS_FILE");
@@ -92,7 +92,7 @@ function creationOf(node: NodePart, name: string, network: string): readonly str
     // A node that is root works on volumes of the image's own user.
     ...["--cap-drop", "ALL", "--cap-add", "DAC_OVERRIDE"],
     ...["--security-opt", "no-new-privileges:true"],
-    ...Object.entries(given).flatMap(([key, value]) => ["--label", `${key}=${value}`]),
+    ...Object.entries(cloneLabels).flatMap(([key, value]) => ["--label", `${key}=${value}`]),
     ...[...environment].flatMap(([key, value]) => ["--env", `${key}=${value}`]),
     ...mountsOf(node),
     node.image,

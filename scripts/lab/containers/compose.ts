@@ -1,4 +1,4 @@
-/** A cluster that compose has started. Docker carries out its faults. */
+/** A cluster that compose has started. Its faults are injected through Docker. */
 
 import { findContracts } from "../../contracts/contracts.ts";
 import { handOver } from "../../local/chain/blocks.ts";
@@ -6,94 +6,104 @@ import { nodeName } from "../../target/addresses.ts";
 import { castEndpoint } from "../../target/docker/cast.ts";
 import { contractOf } from "../../target/docker/contract.ts";
 import { type NodePart, nodeIn, partsOf } from "../../target/docker/parts.ts";
-import { type Breakable, type DiskFaults, type NodeFaults, noSavedDisk } from "../breakable.ts";
+import {
+  type Breakable,
+  type DiskFaults,
+  type NodeFaults,
+  noSavedDiskError,
+} from "../breakable.ts";
 import { containerAgents } from "./agents.ts";
 import { containerChain } from "./chain.ts";
 import { containerClones } from "./clones.ts";
 import { kill, pause, start, unpause } from "./containers.ts";
-import type { Extras } from "./extras.ts";
-import { containerLevers } from "./levers.ts";
+import type { FaultExtensions } from "./extras.ts";
+import { createContainerNetworkFaults } from "./levers.ts";
 import { observe } from "./observe.ts";
 import { openProject } from "./project.ts";
 import { copyDisk, emptyDisk, isSaved, restoreDisk } from "./volumes.ts";
 
-type Say = (line: string) => void;
+type Log = (line: string) => void;
 
-/** @throws ChangeError if the project's containers are no cluster */
+/** @throws ChangeError if the project's containers are not a cluster */
 export async function openCompose(
   project: string,
-  say: Say,
-  extras: Extras | null = null,
+  log: Log,
+  extras: FaultExtensions | null = null,
 ): Promise<Breakable> {
   const parts = await partsOf(project);
-  const partsNow = () => partsOf(project);
+  const inspect = () => partsOf(project);
   const { networkOf } = openProject({ name: project });
   const numbers = parts.nodes.map(({ number }) => number);
   const meshes = extras?.meshes ?? [{ network: networkOf("mesh"), numbers }];
   const rpc = extras?.rpc ?? castEndpoint(parts.chain.name);
   // Names and volumes do not change while docker only starts and stops containers.
   const node = (number: number) => nodeIn(parts, number);
-  const urlOf = (number: number) => node(number).environment.get("ENDPOINT") ?? "";
+  const nodeUrl = (number: number) => node(number).environment.get("ENDPOINT") ?? "";
   let contract: Promise<string> | null = null;
-  const contractNow = () => {
+  const getContract = () => {
     contract ??= contractOf(parts.nodes);
     return contract;
   };
-  const { marksOn, ...levers } = containerLevers({ partsNow, meshes, extras, say });
+  const { marksOn, ...networkFaults } = createContainerNetworkFaults({
+    inspect,
+    meshes,
+    extras,
+    say: log,
+  });
   return {
-    look: async () => observe(await partsNow(), rpc, marksOn),
-    contracts: async () => findContracts(rpc, await contractNow()),
-    nodes: containerNodes(node, say),
+    observe: async () => observe(await inspect(), rpc, marksOn),
+    contracts: async () => findContracts(rpc, await getContract()),
+    nodes: containerNodes(node, log),
     clones: containerClones({
       project,
-      partsNow,
+      inspect,
       back: networkOf("back"),
       meshes,
-      ended: extras?.cloneEnded ?? (async () => undefined),
-      say,
+      onEnded: extras?.cloneEnded ?? (async () => undefined),
+      say: log,
     }),
-    disks: containerDisks(node, say),
-    chain: containerChain({ container: parts.chain.name, rpc, contractNow, say }),
-    agents: containerAgents({ partsNow, say }),
-    ...levers,
+    disks: containerDisks(node, log),
+    chain: containerChain({ container: parts.chain.name, rpc, getContract, say: log }),
+    agents: containerAgents({ inspect, say: log }),
+    ...networkFaults,
     handOver: async (leader, successor) =>
       handOver(rpc, {
-        contract: await contractNow(),
-        leader: urlOf(leader),
-        successor: urlOf(successor),
+        contract: await getContract(),
+        leader: nodeUrl(leader),
+        successor: nodeUrl(successor),
       }),
   };
 }
 
 type FindNode = (number: number) => NodePart;
 
-function containerNodes(node: FindNode, say: Say): NodeFaults {
-  const doing =
-    (act: (container: string) => Promise<void>, done: string) => async (number: number) => {
-      await act(node(number).name);
-      say(`${nodeName(number)} ${done}`);
+function containerNodes(node: FindNode, log: Log): NodeFaults {
+  const withLogging =
+    (action: (container: string) => Promise<void>, done: string) => async (number: number) => {
+      await action(node(number).name);
+      log(`${nodeName(number)} ${done}`);
     };
   return {
-    kill: doing(kill, "killed"),
+    kill: withLogging(kill, "killed"),
     async start(number) {
       const { holder } = node(number);
       // Docker starts no container in the network of one that is down.
       if (holder !== undefined) await start(holder);
-      await doing(start, "started")(number);
+      await withLogging(start, "started")(number);
     },
-    pause: doing(pause, "paused"),
-    resume: doing(unpause, "resumed"),
+    pause: withLogging(pause, "paused"),
+    resume: withLogging(unpause, "resumed"),
   };
 }
 
-function containerDisks(node: FindNode, say: Say): DiskFaults {
+function containerDisks(node: FindNode, log: Log): DiskFaults {
   return {
     async save(number) {
       await copyDisk(node(number), "saved");
-      say(`${nodeName(number)}'s disk kept, until \`docker compose down --volumes\``);
+      log(`${nodeName(number)}'s disk kept, until \`docker compose down --volumes\``);
     },
     async requireSaved(number) {
-      if (!(await isSaved(node(number)))) throw noSavedDisk(number);
+      if (!(await isSaved(node(number)))) throw noSavedDiskError(number);
     },
     restore: (number) => restoreDisk(node(number)),
     wipe: (number) => emptyDisk(node(number)),

@@ -3,13 +3,13 @@ import { docker, dockerPrinted, type Printed } from "../../target/docker/docker.
 import { type ContainerState, parseInspected } from "../../target/docker/inspect.ts";
 
 /** @throws DockerError if there is no such container */
-export async function stateOf(container: string): Promise<ContainerState> {
+export async function inspectContainer(container: string): Promise<ContainerState> {
   const [state] = parseInspected(await docker(["container", "inspect", container]));
-  if (state === undefined) throw new Error(`docker says nothing of ${container}`);
+  if (state === undefined) throw new Error(`docker inspect returned nothing for ${container}`);
   return state;
 }
 
-const isDown = ["created", "exited"] as const;
+const stoppedStatuses = ["created", "exited"] as const;
 
 /**
  * Sends SIGKILL. Resolves once the container is down, even if it had ended by itself. Docker does
@@ -18,7 +18,7 @@ const isDown = ["created", "exited"] as const;
  * @throws DockerError
  */
 export async function kill(container: string): Promise<void> {
-  await unlessSo("kill", container, isDown);
+  await runIdempotent("kill", container, stoppedStatuses);
   await docker(["wait", container]);
 }
 
@@ -34,27 +34,27 @@ export async function stop(container: string, graceSeconds: number): Promise<voi
 
 /** Freezes all of the container's processes at once, between any two instructions. */
 export async function pause(container: string): Promise<void> {
-  await unlessSo("pause", container, ["paused", ...isDown]);
+  await runIdempotent("pause", container, ["paused", ...stoppedStatuses]);
 }
 
 export async function unpause(container: string): Promise<void> {
-  await unlessSo("unpause", container, ["running", ...isDown]);
+  await runIdempotent("unpause", container, ["running", ...stoppedStatuses]);
 }
 
-/** @param wanted states in which docker refuses the command because there is nothing to do */
-async function unlessSo(
+/** @param noOpStatuses states in which docker refuses the command because there is nothing to do */
+async function runIdempotent(
   command: string,
   container: string,
-  wanted: readonly ContainerState["status"][],
+  noOpStatuses: readonly ContainerState["status"][],
 ): Promise<void> {
   try {
     await docker([command, container]);
   } catch (error) {
-    if (!wanted.includes((await stateOf(container)).status)) throw error;
+    if (!noOpStatuses.includes((await inspectContainer(container)).status)) throw error;
   }
 }
 
 /** Everything that the container ever printed, over all of its starts. */
-export function logsOf(container: string): Promise<Printed> {
+export function readLogs(container: string): Promise<Printed> {
   return dockerPrinted(["logs", container]);
 }

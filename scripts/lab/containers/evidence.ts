@@ -11,8 +11,8 @@ const startLine = /^\{.*"msg":"starting"\}$/;
  *
  * @throws Error if the log does not begin with a start: two boots could pass for one
  */
-export function reportsIn(name: string, { stdout, stderr }: Printed): NodeReports {
-  const boots = bootsIn(name, stdout).map((text) => readNodeLog(name, text));
+export function parseNodeReports(name: string, { stdout, stderr }: Printed): NodeReports {
+  const boots = splitBoots(name, stdout).map((text) => readNodeLog(name, text));
   // A crash is reported on the other output, without its boot.
   const crashes = readNodeLog(name, stderr).endings;
   return {
@@ -23,7 +23,7 @@ export function reportsIn(name: string, { stdout, stderr }: Printed): NodeReport
   };
 }
 
-function bootsIn(name: string, stdout: string): readonly string[] {
+function splitBoots(name: string, stdout: string): readonly string[] {
   const boots: string[][] = [];
   for (const line of stdout.split("\n")) {
     if (startLine.test(line)) boots.push([]);

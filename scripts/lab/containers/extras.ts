@@ -12,7 +12,7 @@ export type Mesh = {
 };
 
 /** The additions of a cluster that was started for faults, beyond `compose/cluster.yaml`. */
-export type Extras = {
+export type FaultExtensions = {
   /** The networks on which nodes speak to one another. */
   readonly meshes: readonly Mesh[];
   /** The chain's endpoint for this machine. */

@@ -6,21 +6,26 @@ import { cutOffMark } from "../../local/control/words.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { meshName, type NodePart, type Parts } from "../../target/docker/parts.ts";
 import type { Breakable } from "../breakable.ts";
-import type { Extras, Mesh } from "./extras.ts";
+import type { FaultExtensions, Mesh } from "./extras.ts";
 import { connect, disconnect } from "./networks.ts";
 
-export type LeversOptions = {
-  readonly partsNow: () => Promise<Parts>;
+export type NetworkFaultsOptions = {
+  readonly inspect: () => Promise<Parts>;
   readonly meshes: readonly Mesh[];
-  readonly extras: Pick<Extras, "clocks" | "endpoints"> | null;
+  readonly extras: Pick<FaultExtensions, "clocks" | "endpoints"> | null;
   readonly say: (line: string) => void;
 };
 
-type Levers = Pick<Breakable, "pull" | "releaseLevers"> & {
+type NetworkFaults = Pick<Breakable, "pull" | "releaseLevers"> & {
   marksOn(node: NodePart): readonly Mark[];
 };
 
-export function containerLevers({ partsNow, meshes, extras, say }: LeversOptions): Levers {
+export function createContainerNetworkFaults({
+  inspect,
+  meshes,
+  extras,
+  say: log,
+}: NetworkFaultsOptions): NetworkFaults {
   const { clocks = null, endpoints = null } = extras ?? {};
 
   /**
@@ -28,17 +33,17 @@ export function containerLevers({ partsNow, meshes, extras, say }: LeversOptions
    *
    * @param stay whether nodes that are off already stay so
    */
-  async function leave(
-    leavers: ReadonlyMap<Mesh, readonly number[]>,
+  async function setDisconnected(
+    disconnected: ReadonlyMap<Mesh, readonly number[]>,
     stay: boolean,
   ): Promise<void> {
-    const { nodes } = await partsNow();
+    const { nodes } = await inspect();
     const changes = nodes.flatMap((node) =>
       meshes
         .filter(({ numbers }) => numbers.includes(node.number))
         .map(async (mesh) => {
           const isOn = node.addresses.has(mesh.network);
-          const belongs = leavers.get(mesh)?.includes(node.number) !== true;
+          const belongs = disconnected.get(mesh)?.includes(node.number) !== true;
           const holder = node.holder ?? node.name;
           if (isOn && !belongs) await disconnect(mesh.network, holder);
           if (!isOn && belongs && !stay) await connect(mesh.network, holder, meshName(node));
@@ -52,22 +57,24 @@ export function containerLevers({ partsNow, meshes, extras, say }: LeversOptions
       const { kind, numbers } = request;
       const names = numbers.map(nodeName).join(", ");
       if (kind === "partition" && !request.oneWay) {
-        const leavers = new Map(meshes.map((mesh) => [mesh, leaversOf(mesh, request)]));
-        await leave(leavers, request.stay === true);
-        say(`${names} cut off from ${request.from?.map(nodeName).join(", ") ?? "the others"}`);
+        const disconnected = new Map(
+          meshes.map((mesh) => [mesh, nodesToDisconnect(mesh, request)]),
+        );
+        await setDisconnected(disconnected, request.stay === true);
+        log(`${names} cut off from ${request.from?.map(nodeName).join(", ") ?? "the others"}`);
       } else if (kind === "clock" && clocks !== null) {
         for (const number of numbers) await clocks.set(number, request.offMs);
       } else if (kind === "rpc" && endpoints !== null) {
         for (const number of numbers) endpoints.set(number, request.behaviour, request.nth);
       } else {
-        throw refusalOf(kind === "partition" ? "one way" : kind);
+        throw unsupportedError(kind === "partition" ? "one way" : kind);
       }
     },
     async releaseLevers() {
-      await leave(new Map(), false);
+      await setDisconnected(new Map(), false);
       await clocks?.mend();
       endpoints?.mend();
-      say("no link is cut");
+      log("no link is cut");
     },
     marksOn({ number, addresses }) {
       const own = meshes.filter(({ numbers }) => numbers.includes(number));
@@ -86,26 +93,29 @@ type Cut = Pick<Extract<LeverRequest, { readonly kind: "partition" }>, "numbers"
  *
  * @throws ChangeError if there are several, which would lose one another as well
  */
-export function leaversOf({ numbers: all }: Pick<Mesh, "numbers">, cut: Cut): readonly number[] {
+export function nodesToDisconnect(
+  { numbers: all }: Pick<Mesh, "numbers">,
+  cut: Cut,
+): readonly number[] {
   const side = all.filter((number) => cut.numbers.includes(number));
   const others = all.filter((number) => cut.from?.includes(number) ?? !side.includes(number));
-  const leavers = side.length <= others.length ? side : others;
-  if (leavers.length <= 1) return leavers;
+  const disconnected = side.length <= others.length ? side : others;
+  if (disconnected.length <= 1) return disconnected;
   throw new ChangeError("docker takes single containers off their network; expected one node");
 }
 
-type Undoable = Exclude<LeverRequest["kind"], "partition"> | "one way";
+type UnsupportedFault = Exclude<LeverRequest["kind"], "partition"> | "one way";
 
-const reasons: Readonly<Record<Undoable, string>> = {
+const reasons: Readonly<Record<UnsupportedFault, string>> = {
   "one way": "docker cuts a network in both directions",
   slow: "docker can cut a network, and not slow it",
   lossy: "docker can cut a network, and not lose packets on it",
   reset: "docker can cut a network, and not reset connections on it",
-  rpc: "nothing stands between the containers and their chain that could be told to",
+  rpc: "there is no proxy between the containers and their chain",
   clock: "containers have the clock of their machine",
 };
 
-function refusalOf(kind: Undoable): ChangeError {
+function unsupportedError(kind: UnsupportedFault): ChangeError {
   const reason = reasons[kind];
   return new ChangeError(
     `${reason}; \`npx dstack-cluster start --faults\` runs a cluster on which it works`,

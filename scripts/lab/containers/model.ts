@@ -2,7 +2,7 @@
  * The compose model of a cluster under test. It is made from that of `compose/cluster.yaml`, with
  * as many nodes as wanted and the means for faults.
  *
- * - Each pair of nodes has a network of its own, so that any set of pairs can be parted.
+ * - Each pair of nodes has a network of its own, so that any set of pairs can be partitioned.
  * - Folders of the host stand in for volumes, and containers run as its user: disks can be copied.
  * - The chain is published on the loopback; each node may be led to it by a proxy.
  */
@@ -36,7 +36,7 @@ export const baseSchema = z.object({
   networks: z.record(z.string(), z.looseObject({ name: z.string() })),
 });
 
-export type Base = z.infer<typeof baseSchema>;
+export type BaseModel = z.infer<typeof baseSchema>;
 type Service = z.infer<typeof serviceSchema>;
 
 export type ModelOptions = {
@@ -58,26 +58,26 @@ const dataTarget = "/data";
 const chainPort = 8545;
 const nodePort = 8080;
 
-export function modelOf(base: Base, options: ModelOptions): unknown {
+export function buildComposeModel(base: BaseModel, options: ModelOptions): unknown {
   const { place, project } = options;
   const { services } = base;
   const nodes = place.nodes.map((node) => [node.name, nodeService(services.node1, node, options)]);
   return {
     name: project,
     services: {
-      prepare: common(services.prepare, options),
+      prepare: withCommonSettings(services.prepare, options),
       chain: chainService(services.chain, options),
       simulator: simulatorService(services.simulator, options),
-      pccs: common(services.pccs, options),
+      pccs: withCommonSettings(services.pccs, options),
       "set-up": setUpService(services["set-up"], options),
       ...Object.fromEntries(nodes),
     },
-    networks: networksOf(base, place),
+    networks: buildNetworks(base, place),
   };
 }
 
 /** The common part of all containers: the host's user and folders, and a complete log. */
-function common({ build, ...service }: Service, { place, user }: ModelOptions) {
+function withCommonSettings({ build, ...service }: Service, { place, user }: ModelOptions) {
   const folders: Readonly<Record<string, string>> = {
     chain: place.chain,
     sockets: place.sockets,
@@ -86,24 +86,24 @@ function common({ build, ...service }: Service, { place, user }: ModelOptions) {
   return {
     ...service,
     user,
-    volumes: service.volumes.map((volume) => bound(volume, folders[volume.source] ?? "")),
+    volumes: service.volumes.map((volume) => toBindMount(volume, folders[volume.source] ?? "")),
     logging: { driver: "json-file", options: { "max-size": "1g" } },
   };
 }
 
 function chainService(service: Service, options: ModelOptions) {
-  const chain = common(service, options);
+  const chain = withCommonSettings(service, options);
   return {
     ...chain,
     // Docker publishes no ports of a container that is only on internal networks.
     networks: { back: null, front: null },
-    ports: [published(options.place.chainPort, chainPort)],
+    ports: [publishPort(options.place.chainPort, chainPort)],
   };
 }
 
 function simulatorService(service: Service, options: ModelOptions) {
   const { place } = options;
-  const simulator = common(service, options);
+  const simulator = withCommonSettings(service, options);
   const socket = `/cluster/sockets/${place.nodes.at(-1)?.name}/dstack.sock`;
   return {
     ...simulator,
@@ -115,7 +115,7 @@ function simulatorService(service: Service, options: ModelOptions) {
 }
 
 function setUpService(service: Service, options: ModelOptions) {
-  const setUp = common(service, options);
+  const setUp = withCommonSettings(service, options);
   const agents = options.place.nodes.map(
     ({ name }) => `${name}=/cluster/sockets/${name}/dstack.sock`,
   );
@@ -123,10 +123,10 @@ function setUpService(service: Service, options: ModelOptions) {
 }
 
 function nodeService(service: Service, placed: PlacedNode, options: ModelOptions) {
-  const { place, nodeEnvironment, rpcUrlOf } = options;
+  const { place, nodeEnvironment, rpcUrlOf: nodeRpcUrl } = options;
   const { number, name } = placed;
   // While a node starts, a health check takes a process a second, and shows nothing new.
-  const { volumes, networks, healthcheck, ...node } = common(service, options);
+  const { volumes, networks, healthcheck, ...node } = withCommonSettings(service, options);
   const links = linksIn(place)
     .filter(({ numbers }) => numbers.includes(number))
     .map(({ key }) => [key, { aliases: [aliasOf(name)] }]);
@@ -153,7 +153,7 @@ function nodeService(service: Service, placed: PlacedNode, options: ModelOptions
       ...node.environment,
       ...nodeEnvironment,
       ...(group === null ? {} : { DOCKER_SOCKET: engineSocket }),
-      ...(rpcUrlOf === null ? {} : { RPC_URLS: rpcUrlOf(number) }),
+      ...(nodeRpcUrl === null ? {} : { RPC_URLS: nodeRpcUrl(number) }),
       DSTACK_SIMULATOR_ENDPOINT: `/cluster/sockets/${name}/dstack.sock`,
       ENDPOINT: placed.url,
       PEER_ENDPOINT: `${aliasOf(name)}:${peerPort}`,
@@ -170,11 +170,11 @@ function nodeService(service: Service, placed: PlacedNode, options: ModelOptions
       { ...bind(diskPreload, diskPreloadTarget), read_only: true },
       { ...bind(place.diskConditions, conditionsTarget), read_only: true },
     ],
-    ports: [published(placed.port, nodePort)],
+    ports: [publishPort(placed.port, nodePort)],
   };
 }
 
-function networksOf({ networks }: Base, place: Place) {
+function buildNetworks({ networks }: BaseModel, place: Place) {
   const { mesh, back, front } = networks;
   const unnamed = (network: object | undefined) => ({ ...network, name: undefined });
   return {
@@ -186,7 +186,7 @@ function networksOf({ networks }: Base, place: Place) {
 
 type Volume = { readonly target: string; readonly read_only?: unknown };
 
-function bound({ target, read_only }: Volume, source: string) {
+function toBindMount({ target, read_only }: Volume, source: string) {
   return { ...bind(source, target), ...(read_only === undefined ? {} : { read_only }) };
 }
 
@@ -195,6 +195,6 @@ function bind(source: string, target: string) {
   return { type: "bind", source, target, bind: { create_host_path: false } };
 }
 
-function published(port: number, target: number) {
+function publishPort(port: number, target: number) {
   return { host_ip: host, published: String(port), target, protocol: "tcp" };
 }

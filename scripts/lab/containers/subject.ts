@@ -19,8 +19,8 @@ import {
   type Workloads,
 } from "../subject.ts";
 import { openCompose } from "./compose.ts";
-import { logsOf } from "./containers.ts";
-import { reportsIn } from "./evidence.ts";
+import { readLogs } from "./containers.ts";
+import { parseNodeReports } from "./evidence.ts";
 import { linksIn, makeFolders, type Place, placeOf } from "./place.ts";
 import type { Project } from "./project.ts";
 import { openRpcRoute, type RpcRoute } from "./rpcRoute.ts";
@@ -146,9 +146,9 @@ async function subjectOf(parts: Parts): Promise<Omit<Subject, "stop">> {
     clocks: createClocks(place.clocks),
     endpoints: rpcRoute.endpoints,
     async cloneEnded({ name, number }) {
-      const printed = await logsOf(name);
+      const printed = await readLogs(name);
       const clone = `${cloneName(number)}${cloneReports.length + 1}`;
-      cloneReports.push(reportsIn(clone, printed));
+      cloneReports.push(parseNodeReports(clone, printed));
       keepLog(place, clone, printed);
     },
   });
@@ -168,7 +168,7 @@ async function subjectOf(parts: Parts): Promise<Omit<Subject, "stop">> {
       const containers = await project.containers();
       const logs = [...cloneReports];
       for (const { name } of place.nodes) {
-        logs.push(reportsIn(name, await logsOf(containers.get(name) ?? "")));
+        logs.push(parseNodeReports(name, await readLogs(containers.get(name) ?? "")));
       }
       return {
         elections: logs.flatMap(({ elections }) => elections),

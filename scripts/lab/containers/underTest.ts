@@ -6,8 +6,8 @@ import { projectRoot } from "../../lib/projectRoot.ts";
 import { becomes } from "../../lib/wait.ts";
 import { serves, whyNotServing } from "../../local/node.ts";
 import { docker, type Printed } from "../../target/docker/docker.ts";
-import { logsOf } from "./containers.ts";
-import { baseSchema, modelOf } from "./model.ts";
+import { readLogs } from "./containers.ts";
+import { baseSchema, buildComposeModel } from "./model.ts";
 import type { Place } from "./place.ts";
 import { openProject, type Project } from "./project.ts";
 
@@ -42,7 +42,7 @@ export async function writeModel(options: ContainersOptions): Promise<Project> {
   const { place, project, image } = options;
   const base = await baseProject(image).compose(["config", "--format", "json"]);
   const user = `${process.getuid?.() ?? 0}:${process.getgid?.() ?? 0}`;
-  const model = modelOf(baseSchema.parse(JSON.parse(base)), { ...options, user });
+  const model = buildComposeModel(baseSchema.parse(JSON.parse(base)), { ...options, user });
   writeFileSync(place.composeFile, `${JSON.stringify(model, null, 2)}\n`);
   return openProject({ name: project, files: [place.composeFile] });
 }
@@ -75,7 +75,7 @@ export async function bringDown(project: Project): Promise<void> {
 /** Writes the log of each container into a file of its own. */
 export async function keepLogs(project: Project, place: Place): Promise<void> {
   for (const [service, container] of await project.containers()) {
-    keepLog(place, service, await logsOf(container));
+    keepLog(place, service, await readLogs(container));
   }
 }
 

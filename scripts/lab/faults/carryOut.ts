@@ -4,7 +4,7 @@ import { ChangeError } from "../../lib/failure.ts";
 import { becomes } from "../../lib/wait.ts";
 import type { RpcBehaviour } from "../../local/control/words.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { type Breakable, whileStill } from "../breakable.ts";
+import { type Breakable, whilePaused } from "../breakable.ts";
 import { leaderIn, numbersThat, type Observation } from "../observation.ts";
 import type { Action, NodeAct, Partition } from "./action.ts";
 import {
@@ -53,7 +53,7 @@ export async function carryOut(action: Action, scene: Scene): Promise<Expected> 
       await stopAgents(resolveTargets(action.targets, before), scene);
       return asBefore(before);
     case "start-agents":
-      if (await cluster.agents.bringBack()) return asBefore(before);
+      if (await cluster.agents.restore()) return asBefore(before);
       throw new ChangeError("all guest agents are already running");
     case "heal":
       await heal(scene);
@@ -88,7 +88,7 @@ async function strikeNode(act: NodeAct, number: number, scene: Scene): Promise<v
   // A node that is paused already must stay paused.
   const copy = (work: () => Promise<void>) =>
     numbersThat("runs", scene.before).includes(number)
-      ? whileStill(scene.cluster, number, work)
+      ? whilePaused(scene.cluster, number, work)
       : work();
   switch (act) {
     case "kill":
@@ -175,7 +175,7 @@ async function untilHeard(
   const mandateOf = ({ nodes }: Observation, wanted: number) =>
     nodes.find(({ number }) => number === wanted)?.status?.mandate;
   await becomes(async () => {
-    const now = await cluster.look();
+    const now = await cluster.observe();
     return numbers.every((number) => mandateOf(now, number) !== mandateOf(before, number));
   }, heardWithinMs);
 }
@@ -221,14 +221,14 @@ async function stopAgents(numbers: readonly number[], { cluster }: Scene): Promi
 /** Heals the parts in the order in which they need each other. */
 async function heal({ cluster, before }: Scene): Promise<void> {
   const { agents, chain, clones, nodes } = cluster;
-  await agents.bringBack();
+  await agents.restore();
   if (before.head === null) await chain.start();
   await chain.setBlockTime(chain.blockTimeSeconds);
   await cluster.releaseLevers();
   await clones.endAll();
   for (const number of numbersThat("paused", before)) await nodes.resume(number);
   // Clone and original may have replaced one another until neither was started again.
-  const { nodes: now } = await cluster.look();
+  const { nodes: now } = await cluster.observe();
   for (const { number, process } of now) if (process === "down") await nodes.start(number);
   // Nodes that were lied to ask again only at a new block.
   await chain.mine(1);

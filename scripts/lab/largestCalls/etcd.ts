@@ -25,7 +25,7 @@ const reading: ReadonlySet<string> = new Set([
 
 export function* etcdCalls(): Generator<LargeCall> {
   for (const [path, method] of Object.entries(calls)) {
-    yield* callsOf(path, method.request, method.isWaiting === true);
+    yield* callsOf(path, method.request, method.isBlocking === true);
   }
   for (const [path, { request }] of Object.entries(streams)) yield* callsOf(path, request, true);
 }

@@ -4,7 +4,7 @@
  */
 import type { Field, Message } from "../../../node/src/stateMachine/etcd/message.ts";
 import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
-import { bytesOf } from "../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../node/src/store/bytes.ts";
 
 export type LargeMessage = {
   readonly shape: string;
@@ -174,7 +174,7 @@ function fieldValue(
   switch (type) {
     case "bytes":
     case "string":
-      return bytesOf(name === "range_end" ? how.end : how.text);
+      return toBytes(name === "range_end" ? how.end : how.text);
     case "bool":
       return how.isSet;
     case "uint32":

@@ -36,12 +36,13 @@ export function localAgents(
     async hide(number) {
       const name = nodeName(number);
       const socket = socketOf(number);
-      if (!existsSync(socket)) throw new ChangeError(`${name}'s guest agent is away already`);
+      if (!existsSync(socket))
+        throw new ChangeError(`${name}'s guest agent is already unreachable`);
       // The agent goes on listening, under a name that nobody looks for.
       await rename(socket, `${socket}${away}`);
       say(`${name}'s guest agent is away`);
     },
-    async bringBack() {
+    async restore() {
       const any = await bringSocketsBack();
       const theyRun = recordOfRunning(layout).processes.some(({ name }) => name === agentsName);
       if (!theyRun) await carryOut({ kind: "part-fault", act: "start-agents" });

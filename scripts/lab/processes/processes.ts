@@ -20,7 +20,7 @@ import {
   type CloneFaults,
   cloneReadyWithinMs,
   type DiskFaults,
-  noSavedDisk,
+  noSavedDiskError,
 } from "../breakable.ts";
 import { copyInto, emptyFolder } from "../disks.ts";
 import { localAgents, type Starter } from "./agents.ts";
@@ -48,7 +48,7 @@ export function openProcesses(
     throw new ChangeError("there is no contract yet: the cluster starts");
   };
   return {
-    async look() {
+    async observe() {
       // A starter that is starting or stopping takes no requests. Then there are no faults by hand.
       const notes = await starter.notes().catch(() => []);
       return observe(recordOfRunning(layout), notes);
@@ -118,7 +118,7 @@ export function localDisks(layout: Layout, say: (line: string) => void): DiskFau
       say(`${nodeName(number)}'s disk kept below ${layout.savedDir}`);
     },
     async requireSaved(number) {
-      if (!existsSync(savedOf(number))) throw noSavedDisk(number);
+      if (!existsSync(savedOf(number))) throw noSavedDiskError(number);
     },
     async restore(number) {
       await emptyFolder(diskOf(number));

@@ -2,7 +2,7 @@
 import * as Value from "ox/Value";
 import { RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import type { Account, Mined, Outgoing } from "../jobs/account.ts";
+import type { Account, MinedTransaction, OutgoingTransaction } from "../jobs/account.ts";
 import { refuse } from "./fields.ts";
 
 /**
@@ -16,7 +16,7 @@ export function withBudget(account: Account, budget: bigint, stopping?: AbortSig
   let remaining = budget;
   let queue: Promise<unknown> = Promise.resolve();
 
-  async function send(purpose: string, outgoing: Outgoing): Promise<Mined> {
+  async function send(purpose: string, outgoing: OutgoingTransaction): Promise<MinedTransaction> {
     const { value = 0n } = outgoing;
     if (value === 0n) return await account.send(purpose, outgoing);
     const requireWithin = (most: bigint, code: string, what: string) => {

@@ -3,7 +3,7 @@ import { RefusedError } from "../../../node/client/errors.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import type { Account } from "../jobs/account.ts";
-import type { Shown } from "../jobs/show.ts";
+import type { JobView } from "../jobs/show.ts";
 import type { Market } from "../worker/market.ts";
 import { refuse } from "./fields.ts";
 
@@ -72,7 +72,7 @@ export async function reportHalfPostedJobs(market: Pick<Market, "ask" | "address
     for (let skip = 0; ; skip += pageSize) {
       const page = { skip: `${skip}`, limit: `${pageSize}` };
       const query = { creator: market.address, status: "open", ...page };
-      const jobs = await market.ask<readonly Shown[]>("GET /api/v1/jobs", { query });
+      const jobs = await market.ask<readonly JobView[]>("GET /api/v1/jobs", { query });
       for (const { id, kind, isPostponed } of jobs) {
         if (kind !== null || isPostponed) continue;
         log(

@@ -1,7 +1,7 @@
 /** Translates each write of a VeriFrame or Fog Compute client into signed calls. The adapter signs nothing else. */
 import type { z } from "zod";
 import type { viewOf } from "../../../node/src/services/jobs/views.ts";
-import { type Parts, postFunded } from "../jobs/post.ts";
+import { type JobContext, postFunded } from "../jobs/post.ts";
 import type { Market } from "../worker/market.ts";
 import * as fields from "./fields.ts";
 import {
@@ -20,7 +20,7 @@ import type { Program } from "./program.ts";
 export type WriteHandler = (input: Fields, id: string, key?: string) => Promise<object>;
 
 type Adapter = {
-  readonly parts: Parts;
+  readonly parts: JobContext;
   readonly program: Program;
   readonly leases: Pick<Leases, "renew">;
   readonly payments: Pick<Payments, "once">;

@@ -1,7 +1,7 @@
 /** `connect` to any cluster: forwards connections to the members that pass `verify`. */
 
 import { complain } from "../../lib/terminal.ts";
-import { isAccepted, type Report, refusalOf, summaryOf } from "../verify/report.ts";
+import { formatRefusal, formatSummary, isAccepted, type Report } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
 import { judge } from "../verify/verifyTarget.ts";
 import { createIdentityLoader } from "./identity.ts";
@@ -22,16 +22,16 @@ export async function connectToVerified({
 }: ConnectOptions): Promise<string> {
   const identity = files === null ? () => null : createIdentityLoader(files);
   const report = await judge(options);
-  let summary = summaryOf(report);
-  if (!isAccepted(report)) throw new Error(refusalOf(report));
+  let summary = formatSummary(report);
+  if (!isAccepted(report)) throw new Error(formatRefusal(report));
   const first = selectTrusted(report, []);
   if (first.members.length === 0) {
     throw new Error("no member has a TLS key of its enclave: expected nodes with TLS=attested");
   }
   const reverify = async (before: readonly Member[]) => {
     const next = await judge(options);
-    if (summaryOf(next) !== summary) complain(summaryOf(next));
-    summary = summaryOf(next);
+    if (formatSummary(next) !== summary) complain(formatSummary(next));
+    summary = formatSummary(next);
     return selectTrusted(next, before);
   };
   await openTunnel(port, first, reverify, identity, { everyMs: healthEveryMs, report: complain });

@@ -1,7 +1,7 @@
 /** Decides what to deploy, from earlier decisions and the present options. */
 
 import { UsageError } from "../../lib/command.ts";
-import { type ClusterValues, problemsIn } from "../release/appCompose.ts";
+import { type ClusterValues, findValueProblems } from "../release/appCompose.ts";
 import { readFurtherServices } from "../release/furtherServices.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
@@ -50,7 +50,7 @@ function checkValues(values: ClusterValues): Deployment["values"] {
     throw new UsageError("CONTRACT_ADDRESS follows from the deployment; expected --contract");
   }
   // Any valid address will do here: the contract's own comes later.
-  const problems = problemsIn({ ...values, CONTRACT_ADDRESS: `0x${"11".repeat(20)}` });
+  const problems = findValueProblems({ ...values, CONTRACT_ADDRESS: `0x${"11".repeat(20)}` });
   if (problems.length > 0) throw new UsageError(problems.join("\nerror: "));
   return values;
 }

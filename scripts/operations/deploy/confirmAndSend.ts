@@ -4,7 +4,7 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { say } from "../../lib/terminal.ts";
 import { confirm } from "./confirm.ts";
 import type { Step } from "./planTypes.ts";
-import { planText, stepsOf } from "./report.ts";
+import { formatPlan, stepsToJson } from "./report.ts";
 import { filterSendable, type SendStepsOptions, sendSteps } from "./sendSteps.ts";
 
 export type SendOptions = Pick<SendStepsOptions, "signer"> & {
@@ -21,8 +21,8 @@ export async function confirmAndSend(
   { signer, price, yes }: SendOptions,
   about: object,
 ): Promise<Result> {
-  const document = { ...about, missing: stepsOf(steps, price) };
-  say(planText(steps, price, "To be sent"));
+  const document = { ...about, missing: stepsToJson(steps, price) };
+  say(formatPlan(steps, price, "To be sent"));
   const own = filterSendable(steps, signer);
   if (own.length > 0 && !yes && !(await confirm(`Send ${own.length} of these?`))) {
     return { exitCode: exitCodes.notDone, document, text: "Nothing was sent." };

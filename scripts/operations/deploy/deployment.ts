@@ -7,7 +7,7 @@ import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
-import { readTextIfThere } from "../../../node/src/textFile.ts";
+import { readTextIfExists } from "../../../node/src/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { furtherServicesSchema } from "../release/furtherServices.ts";
 
@@ -77,7 +77,7 @@ export function memberName(members: Deployment["members"], wallet: string): stri
 /** @returns null if there is none. @throws Error if it cannot be read */
 export async function readDeployment(folder: string): Promise<Deployment | null> {
   const path = join(folder, fileNames.deployment);
-  const text = readTextIfThere(path);
+  const text = readTextIfExists(path);
   if (text === null) return null;
   const read = readJson(text, schema);
   if (read.ok) return read.value;

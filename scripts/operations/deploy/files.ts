@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { readEnvironmentText } from "../../../node/src/textFile.ts";
-import { composeHashOf, parseAppCompose } from "../release/composeHash.ts";
-import { appComposeOfRelease } from "../release/machine.ts";
+import { computeComposeHash, parseAppCompose } from "../release/composeHash.ts";
+import { renderReleaseAppCompose } from "../release/machine.ts";
 import { type Address, type Bytes32, type Deployment, fileNames } from "./deployment.ts";
 import { hostFiles } from "./hosts.ts";
 
@@ -19,8 +19,8 @@ export async function buildAppCompose(
   { release, values, contract, furtherServices }: Deployed,
 ): Promise<AppCompose> {
   const all = { ...values, CONTRACT_ADDRESS: contract };
-  const text = await appComposeOfRelease({ record, release }, all, furtherServices);
-  return { text, hash: `0x${composeHashOf(Buffer.from(text))}` };
+  const text = await renderReleaseAppCompose({ record, release }, all, furtherServices);
+  return { text, hash: `0x${computeComposeHash(Buffer.from(text))}` };
 }
 
 /** @param before the deployment for which the folder's files were made; null: it had none */

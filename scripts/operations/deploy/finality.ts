@@ -9,7 +9,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { nullIfLacking, viemAt } from "../../lib/viem.ts";
-import { lengthText } from "../governance/ask.ts";
+import { formatDuration } from "../governance/ask.ts";
 import { union } from "./chooseDeployment.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
 import { kmsReader } from "./kms.ts";
@@ -97,7 +97,7 @@ export async function awaitFinality(
     if (performance.now() - startMs >= timeoutMs) return `the changes are not final: ${obstacle}`;
     await pause(waitMs);
   }
-  log(`The changes are final, after ${lengthText((performance.now() - startMs) / 1_000)}.`);
+  log(`The changes are final, after ${formatDuration((performance.now() - startMs) / 1_000)}.`);
   return null;
 }
 

@@ -5,7 +5,7 @@
  * @see https://github.com/Dstack-TEE/dstack, vmm/src/vmm-cli.py
  * @see https://github.com/Phala-Network/phala-cloud, cli/docs/deploy.md
  */
-import { keysNeeded } from "../../../node/src/config/rpcUrls.ts";
+import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { type Address, type Deployment, fileNames } from "./deployment.ts";
 import { chooseMachineSize } from "./machineSize.ts";
@@ -37,7 +37,7 @@ export function hostFiles(
 /** Both scripts refuse a member whose file would stop its node, before anybody pays for a machine. */
 function memberCheck({ values }: Deployed): string {
   const { RPC_URLS = "" } = values;
-  const keys = keysNeeded([RPC_URLS]) > 0 ? " RPC_KEYS" : "";
+  const keys = countKeysNeeded([RPC_URLS]) > 0 ? " RPC_KEYS" : "";
   return `set -eu
 cd "$(dirname "$0")"
 : "\${1:?the member, such as node1}"

@@ -2,7 +2,7 @@
 import type { ClusterValues } from "../release/appCompose.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
 import type { SignerOptions } from "./signer.ts";
-import type { Given } from "./wallets.ts";
+import type { MemberIdentifiers } from "./wallets.ts";
 
 export type DeployOptions = SignerOptions & {
   readonly values: ClusterValues;
@@ -25,7 +25,7 @@ export type DeployOptions = SignerOptions & {
   readonly contract?: Address;
   readonly owner?: Address;
   readonly members?: number;
-  readonly member: Given;
+  readonly member: MemberIdentifiers;
   readonly remove: readonly string[];
   readonly device: readonly Bytes32[];
   /** false: stop allowing any device; absent: leave it as it was. */

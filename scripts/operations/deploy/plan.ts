@@ -15,8 +15,8 @@ import { gasLimits } from "./gas.ts";
 import { encodeRegisterApp } from "./kms.ts";
 import type { Membership } from "./membership.ts";
 import type { DesiredState, Step } from "./planTypes.ts";
-import { lossSteps, returnsLater, tokenSteps, waitingProblems } from "./tokens.ts";
-import { votesOf } from "./votes.ts";
+import { listDeferredSteps, listWaitingMembers, lossSteps, tokenSteps } from "./tokens.ts";
+import { findVoteContracts } from "./votes.ts";
 
 export type Plan = {
   readonly steps: readonly Step[];
@@ -74,9 +74,9 @@ export function planDeployment(desired: DesiredState, chainState: ChainState): P
     refusals: findRefusals(desired, chainState),
     problems: [
       ...findProblems(desired, chainState),
-      ...waitingProblems(deployment, membership, spareTokens),
+      ...listWaitingMembers(deployment, membership, spareTokens),
     ],
-    later: returnsLater(deployment, membership),
+    later: listDeferredSteps(deployment, membership),
   };
 }
 
@@ -178,7 +178,7 @@ function contractStep({ kind, address, data }: ChainState["contractsMissing"][nu
 
 /** The owner keeps the contract until a vote accepts ownership, so a governance that cannot act never gets it. */
 function offerSteps({ deployment }: DesiredState, { membership }: ChainState): readonly Step[] {
-  const timelock = votesOf(deployment)?.timelock;
+  const timelock = findVoteContracts(deployment)?.timelock;
   if (timelock === undefined) return [];
   if ([membership.owner, membership.pendingOwner].includes(timelock)) return [];
   const data = AbiFunction.encodeData(functions.transferOwnership, [timelock]);

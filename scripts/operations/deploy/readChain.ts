@@ -10,8 +10,8 @@ import { kmsReader } from "./kms.ts";
 import { type Membership, newMembership, readMembership } from "./membership.ts";
 import type { ChainState } from "./plan.ts";
 import type { DesiredState } from "./planTypes.ts";
-import { runningMembers } from "./running.ts";
-import { tokensWanted } from "./tokens.ts";
+import { fetchRunningMembers } from "./running.ts";
+import { countNeededTokens } from "./tokens.ts";
 
 type ContractStatus = { readonly isDeployed: boolean; readonly owner: Address | undefined };
 
@@ -50,7 +50,7 @@ export async function readChain(
     membership,
     spareTokens: await findSpareTokens(rpc, deployment, membership),
     balances: new Map(balances),
-    running: isAtRisk ? await runningMembers(rpc, deployment) : [],
+    running: isAtRisk ? await fetchRunningMembers(rpc, deployment) : [],
     contractsMissing: await missingContracts(rpc, deployment),
   };
 }
@@ -60,7 +60,7 @@ async function findSpareTokens(
   deployment: DesiredState["deployment"],
   membership: Membership,
 ): Promise<readonly bigint[]> {
-  const { holder, count } = tokensWanted(deployment, membership);
+  const { holder, count } = countNeededTokens(deployment, membership);
   if (count === 0 || membership.tokenCount === 0n) return [];
   return await membershipReader(rpc, deployment.contract).spareTokens(holder, count);
 }

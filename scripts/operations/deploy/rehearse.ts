@@ -13,9 +13,9 @@ import type { Result } from "../../lib/command.ts";
 import { fetchedFoundryProgram } from "../../lib/foundry.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { optionsText } from "../governance/again.ts";
-import { templateOf } from "../release/appCompose.ts";
-import { composeHashOf } from "../release/composeHash.ts";
+import { formatFollowUpOptions } from "../governance/again.ts";
+import { buildTemplate } from "../release/appCompose.ts";
+import { computeComposeHash } from "../release/composeHash.ts";
 import { type Release, readReleases } from "../release/records.ts";
 import type { Address } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
@@ -71,7 +71,7 @@ export async function rehearse(
 
 /** The release may be made up, and then only this record has it. */
 function formatContinueHint({ dir, record, rpc, unlocked = "" }: ContinueOptions): string {
-  const options = optionsText({ rpc, dataDir: "" }, { unlocked: unlocked as Address });
+  const options = formatFollowUpOptions({ rpc, dataDir: "" }, { unlocked: unlocked as Address });
   const pathOptions = `--dir ${shellWord(dir)} --record ${shellWord(record)}`;
   return `To go on with it: npx dstack-cluster deploy ${pathOptions}${options}`;
 }
@@ -119,7 +119,7 @@ export async function recordPlaceholderRelease(folder: string, version: string):
     new URL("../../../compose/dstack.yaml", import.meta.url),
     "utf8",
   );
-  const template = Buffer.from(templateOf(composeFile, image));
+  const template = Buffer.from(buildTemplate(composeFile, image));
   const release: Release = {
     version,
     gitCommit: "00".repeat(20),
@@ -131,7 +131,7 @@ export async function recordPlaceholderRelease(folder: string, version: string):
     imageId: null,
     connect: { image, imageId: null },
     template: `releases/${version}/app-compose.json`,
-    templateHash: composeHashOf(template),
+    templateHash: computeComposeHash(template),
     reproduce: "nothing: it was made up",
   };
   await makeFolder(dirname(join(folder, release.template)));

@@ -5,34 +5,34 @@ import { columns } from "../../lib/columns.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
 import type { Step } from "./planTypes.ts";
-import { governanceText, type Voter } from "./votes.ts";
+import { formatGovernanceHint, type Voter } from "./votes.ts";
 
 /** @param price wei per gas @param heading describes the steps, before their cost */
-export function planText(steps: readonly Step[], price: bigint, heading = "Missing"): string {
+export function formatPlan(steps: readonly Step[], price: bigint, heading = "Missing"): string {
   if (steps.length === 0) return "Nothing is missing on the chain.";
   const rows = steps.map((step, at) => [
     `${at + 1}`,
     step.what,
     `${step.gas} gas`,
-    etherText(costOf(step, price)),
+    formatEther(stepCost(step, price)),
   ]);
   return [
     `${heading}, and what it costs at most:`,
-    ...columns([...rows, ["", "together", "", etherText(sumOf(steps, price))]]).map(
+    ...columns([...rows, ["", "together", "", formatEther(totalCost(steps, price))]]).map(
       (line) => `  ${line}`,
     ),
   ].join("\n");
 }
 
-/** The same plan for programs. */
-export function stepsOf(steps: readonly Step[], price: bigint): readonly object[] {
+/** The same plan, for `--json`. */
+export function stepsToJson(steps: readonly Step[], price: bigint): readonly object[] {
   return steps.map((step) => {
     const { value: valueWei, gas, ...call } = step;
-    return { ...call, valueWei, gas: Number(gas), costWeiMax: costOf(step, price) };
+    return { ...call, valueWei, gas: Number(gas), costWeiMax: stepCost(step, price) };
   });
 }
 
-export function callText({ what, to, data, value }: Step): string {
+export function formatCall({ what, to, data, value }: Step): string {
   const words = formatCallArguments(data);
   const rows = [["to", to], ...(words === null ? [] : [["call", words]]), ["data", data]];
   return [`${what}:`, ...columns([...rows, ["value", `${value}`]]).map((row) => `  ${row}`)].join(
@@ -40,7 +40,7 @@ export function callText({ what, to, data, value }: Step): string {
   );
 }
 
-export type After = Voter & {
+export type DeployOutcome = Voter & {
   readonly dir: string;
   readonly deployment: Deployment & { readonly contract: Address };
   /** Why wallets are not known, by the members' names. */
@@ -48,11 +48,11 @@ export type After = Voter & {
   readonly membership: Membership;
 };
 
-export function membersOf({
+export function membersToJson({
   deployment,
   unknown,
   membership,
-}: Pick<After, "deployment" | "unknown" | "membership">): readonly object[] {
+}: Pick<DeployOutcome, "deployment" | "unknown" | "membership">): readonly object[] {
   return Object.entries(deployment.members).map(([name, wallet]) => {
     const { standing, tokenId } = membership.nodes.get(wallet ?? "0x") ?? {};
     return { name, wallet, standing, tokenId, problem: unknown[name] };
@@ -60,8 +60,8 @@ export function membersOf({
 }
 
 /** The state of each member, and the user's next steps. */
-export function nextText(after: After): string {
-  const { dir, deployment, unknown, membership } = after;
+export function formatNextSteps(outcome: DeployOutcome): string {
+  const { dir, deployment, unknown, membership } = outcome;
   const { contract, members, contracts } = deployment;
   const rows = Object.entries(members).map(([name, wallet]) => {
     const { [name]: why } = unknown;
@@ -70,7 +70,7 @@ export function nextText(after: After): string {
     const isOutside = standing === "none" && tokenId === 0n;
     return [
       name,
-      `${isOutside ? "lacks a token" : standingText[standing]}, ${wallet}${why === undefined ? "" : `; ${why}`}`,
+      `${isOutside ? "lacks a token" : standingLabels[standing]}, ${wallet}${why === undefined ? "" : `; ${why}`}`,
     ];
   });
   const cluster =
@@ -82,13 +82,13 @@ export function nextText(after: After): string {
     "",
     `The cluster's contract, and its app id, is ${contract}; ${cluster}.`,
     ...(deployment.jobBook ? [`Rewards for jobs are held by ${contracts.jobBook}.`] : []),
-    ...governanceText(after, membership),
+    ...formatGovernanceHint(outcome, membership),
     ...columns(rows).map((row) => `  ${row}`),
-    ...(waiting === undefined ? [] : startText(dir, waiting)),
+    ...(waiting === undefined ? [] : formatStartHint(dir, waiting)),
   ].join("\n");
 }
 
-const standingText = {
+const standingLabels = {
   none: "may register",
   genesis: "registered",
   pending: "registered, not a member yet",
@@ -97,23 +97,23 @@ const standingText = {
   revoked: "revoked",
 } as const;
 
-const startText = (dir: string, name: string) => [
+const formatStartHint = (dir: string, name: string) => [
   `Look through ${dir}/${name}.env, and start its CVM: sh ${dir}/vmm.sh ${name}`,
   "(on Phala Cloud's chains there is phala.sh too). Do so for each member without a wallet.",
   `Then run this again, with each one's instance id: --member ${name}=…`,
 ];
 
 /** Shows four significant digits. */
-export function etherText(wei: bigint): string {
+export function formatEther(wei: bigint): string {
   const [whole = "0", fraction = ""] = Value.formatEther(wei).split(".");
   const digits = whole === "0" ? /^0*\d{0,4}/.exec(fraction)?.[0] : fraction.slice(0, 4);
   return `${whole}${digits === undefined || digits === "" ? "" : `.${digits}`} ETH`;
 }
 
-export function sumOf(steps: readonly Step[], price: bigint): bigint {
-  return steps.reduce((total, step) => total + costOf(step, price), 0n);
+export function totalCost(steps: readonly Step[], price: bigint): bigint {
+  return steps.reduce((total, step) => total + stepCost(step, price), 0n);
 }
 
-function costOf({ gas, value }: Step, price: bigint): bigint {
+function stepCost({ gas, value }: Step, price: bigint): bigint {
   return gas * price + value;
 }

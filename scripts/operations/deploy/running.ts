@@ -4,17 +4,17 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { evidenceOf } from "../../../node/src/tee/verifyBoot.ts";
 import { membershipReader, type RegisteredNode } from "../../contracts/membership.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { lineTo } from "../verify/node.ts";
+import { createNodeClient } from "../verify/node.ts";
 import type { Measurements, RunningMember } from "./allowlists.ts";
 import { type Address, type Deployment, memberName } from "./deployment.ts";
 
-const answerWithinMs = 5_000;
+const responseTimeoutMs = 5_000;
 
 /**
- * What each member runs, according to its own quote. Nobody checks the signatures: this guards against a slip, and
- * proves nothing. Members on their way out are left out.
+ * Fetches what each member runs, according to its own quote. The signatures are not checked: this guards against
+ * mistakes, and proves nothing. Departing members are omitted.
  */
-export async function runningMembers(
+export async function fetchRunningMembers(
   rpc: Endpoint,
   { contract, members: names, lost }: Deployment & { readonly contract: Address },
 ): Promise<readonly RunningMember[]> {
@@ -23,20 +23,23 @@ export async function runningMembers(
     ({ wallet, departing, revoked }) => !departing && !revoked && !lost.some((is) => is === wallet),
   );
   return await Promise.all(
-    staying.map(async (seat) => ({
-      name: memberName(names, seat.wallet) ?? `token-${seat.tokenId}`,
-      runs: await runOf(seat),
+    staying.map(async (node) => ({
+      name: memberName(names, node.wallet) ?? `token-${node.tokenId}`,
+      runs: await fetchMeasurements(node),
     })),
   );
 }
 
-export async function runOf({
+export async function fetchMeasurements({
   endpoint,
 }: Pick<RegisteredNode, "endpoint">): Promise<RunningMember["runs"]> {
-  const answer = await lineTo(endpoint, answerWithinMs).ask(z.unknown(), "/attestation");
-  if (answer.kind === "none") return { unknown: `${endpoint} ${answer.reason}` };
+  const response = await createNodeClient(endpoint, responseTimeoutMs).ask(
+    z.unknown(),
+    "/attestation",
+  );
+  if (response.kind === "none") return { unknown: `${endpoint} ${response.reason}` };
   try {
-    const { pck, log } = evidenceOf(answer.value);
+    const { pck, log } = evidenceOf(response.value);
     const { composeHash, osImageHash } = log.facts;
     return {
       composeHash: `0x${composeHash ?? ""}`,
@@ -49,7 +52,7 @@ export async function runOf({
 }
 
 /** For a new folder: takes the members from the contract, in the order of their slots. */
-export async function registeredMembers(
+export async function fetchRegisteredMembers(
   rpc: Endpoint,
   contract: Address,
   members: Deployment["members"],

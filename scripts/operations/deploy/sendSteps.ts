@@ -4,7 +4,7 @@ import { viemAt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./planTypes.ts";
 import { describeTransactionError } from "./refusal.ts";
-import { callText, etherText } from "./report.ts";
+import { formatCall, formatEther } from "./report.ts";
 import type { Signer } from "./signer.ts";
 
 export type SendStepsOptions = {
@@ -30,7 +30,7 @@ export async function sendSteps(
   const left = others.map((step) => [signer === null ? "whoever signs" : step.by, step] as const);
   for (const sender of new Set(left.map(([by]) => by))) {
     log(`\nLeft for ${sender}:`);
-    for (const [by, step] of left) if (by === sender) log(callText(step));
+    for (const [by, step] of left) if (by === sender) log(formatCall(step));
   }
   return others;
 }
@@ -58,7 +58,7 @@ async function send(
     if (step.creates !== undefined && !(await hasCode(rpc, step.creates))) {
       refuse(new Error(`${hash} was mined, and ${rpc.name} shows no contract there`));
     }
-    log(`  ${at + 1} done, for ${etherText(gasUsed * price + step.value)}: ${hash}`);
+    log(`  ${at + 1} done, for ${formatEther(gasUsed * price + step.value)}: ${hash}`);
   }
 }
 

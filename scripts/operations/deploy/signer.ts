@@ -1,6 +1,6 @@
 /**
- * Sends transactions with viem, and has `cast` sign them. That program holds keystores, speaks with hardware wallets,
- * and asks for passwords itself, so no key and no password ever passes through here. It never talks to the chain.
+ * Sends transactions with viem, and signs them with `cast`. `cast` opens keystores, talks to hardware wallets and
+ * prompts for passwords itself, so no key or password passes through this program. `cast` never contacts the chain.
  */
 import { spawn } from "node:child_process";
 import { statSync } from "node:fs";
@@ -92,7 +92,7 @@ export async function openSigner(
 }
 
 /** Whether this development chain holds the account's key, so that `--unlocked` can have it sign. */
-export async function chainSignsFor(rpc: Endpoint, account: Address): Promise<boolean> {
+export async function isUnlocked(rpc: Endpoint, account: Address): Promise<boolean> {
   const accounts = await viemAt(rpc)
     .getAddresses()
     .catch(() => []);
@@ -127,7 +127,7 @@ async function nextNonce(rpc: Endpoint, address: Address): Promise<number> {
   const mined = await getTransactionCount({ address });
   if ((await getTransactionCount({ address, blockTag: "pending" })) <= mined) return mined;
   throw new Error(
-    `${address} has a transaction under way, with nonce ${mined}: run this again once it is mined`,
+    `${address} has a pending transaction, with nonce ${mined}: run this again once it is mined`,
   );
 }
 
@@ -141,7 +141,7 @@ async function openAccount(options: SignerOptions): Promise<Account | null> {
     (await cast([...command, ...wallet, ...what])) as Hex;
   return toAccount({
     address: (await cast(["wallet", "address", ...wallet]).catch((error: Error) =>
-      explain(error, options),
+      explainPasswordFile(error, options),
     )) as Address,
     signMessage: ({ message }) => signed(["wallet", "sign"], [String(message)]),
     signTypedData: (data) => signed(["wallet", "sign"], ["--data", JSON.stringify(data)]),
@@ -150,7 +150,7 @@ async function openAccount(options: SignerOptions): Promise<Account | null> {
 }
 
 /** `cast` takes a byte-order mark for a part of the password, and cannot read UTF-16. */
-async function explain(error: Error, { passwordFile }: SignerOptions): Promise<never> {
+async function explainPasswordFile(error: Error, { passwordFile }: SignerOptions): Promise<never> {
   // A pipe has been read already, and would never end.
   const isFile =
     passwordFile !== undefined && statSync(passwordFile, { throwIfNoEntry: false })?.isFile();
@@ -174,8 +174,10 @@ function transactionArguments(transaction: TransactionSerializable): readonly st
 
 function walletArguments(options: SignerOptions): readonly string[] | null {
   const { account, keystore, passwordFile, ledger, trezor, unlocked, calldata } = options;
-  const ways = { account, keystore, ledger, trezor, unlocked, calldata };
-  const named = Object.entries(ways).flatMap(([name, way]) => (way ? [`--${name}`] : []));
+  const signingMethods = { account, keystore, ledger, trezor, unlocked, calldata };
+  const named = Object.entries(signingMethods).flatMap(([name, method]) =>
+    method ? [`--${name}`] : [],
+  );
   if (named.length > 1) throw new UsageError(`${named.join(" and ")}: expected one of them`);
   const password = passwordFile === undefined ? [] : ["--password-file", passwordFile];
   if (ledger) return ["--ledger"];
@@ -194,13 +196,13 @@ export async function cast(args: readonly string[]): Promise<string> {
     child.once("error", reject);
     child.once("close", resolve);
   });
-  const [code, out, complaint] = await Promise.all([ended, text(child.stdout), text(child.stderr)]);
+  const [code, out, stderr] = await Promise.all([ended, text(child.stdout), text(child.stderr)]);
   if (code === 0) return out.trim();
   // The message of `cast` if it cannot open a terminal for its question.
-  if (/\(os error 6\)/.test(complaint)) {
+  if (/\(os error 6\)/.test(stderr)) {
     throw new Error(
       "there is no terminal to ask for the keystore's password: expected --password-file",
     );
   }
-  throw new Error(complaint.trim().replace(/^Error: /, "") || `cast ended with ${code}`);
+  throw new Error(stderr.trim().replace(/^Error: /, "") || `cast ended with ${code}`);
 }

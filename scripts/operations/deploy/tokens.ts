@@ -1,4 +1,7 @@
-/** Tokens of members that come and go. Their holder lends each to one node. Nothing here asks or sends anything. */
+/**
+ * Plans the token transactions for members that join and leave. The holder lends each token to one node. This file does
+ * no I/O.
+ */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { encodeMint, encodeTakeBack } from "../../contracts/tokens.ts";
@@ -6,7 +9,7 @@ import type { Address } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
 import type { Membership } from "./membership.ts";
 import type { DesiredState, Step } from "./planTypes.ts";
-import { votesOf } from "./votes.ts";
+import { findVoteContracts } from "./votes.ts";
 
 type Deployment = DesiredState["deployment"];
 
@@ -31,7 +34,7 @@ export function lossSteps(deployment: Deployment, membership: Membership): reado
       const data = AbiFunction.encodeData(functions.retire, [id]);
       return { what: `ask for the removal of ${wallet}`, by, ...call, data, gas: gasLimits.retire };
     });
-  const returns = loansOf(deployment, membership)
+  const returns = findLoans(deployment, membership)
     .filter(({ isMember }) => !isMember)
     .map(({ id, wallet, holder }) => {
       const what = `take back token ${id}, of ${wallet}`;
@@ -41,8 +44,11 @@ export function lossSteps(deployment: Deployment, membership: Membership): reado
 }
 
 /** The steps that `lossSteps` leaves to another run. */
-export function returnsLater(deployment: Deployment, membership: Membership): readonly string[] {
-  return loansOf(deployment, membership)
+export function listDeferredSteps(
+  deployment: Deployment,
+  membership: Membership,
+): readonly string[] {
+  return findLoans(deployment, membership)
     .filter(({ isMember }) => isMember)
     .map(
       ({ id, wallet }) =>
@@ -55,12 +61,12 @@ type Loan = {
   readonly id: bigint;
   readonly holder: Address;
   readonly wallet: Address;
-  /** Until the leader has removed it, nobody can assign its token. A node that is no member goes at once. */
+  /** Until the leader has removed it, nobody can assign its token. A node that is not a member is removed at once. */
   readonly isMember: boolean;
 };
 
 /** Tokens on loan to former wallets of members. */
-function loansOf({ lost }: Deployment, { nodes, tokens }: Membership): readonly Loan[] {
+function findLoans({ lost }: Deployment, { nodes, tokens }: Membership): readonly Loan[] {
   return lost.flatMap((wallet) => {
     const node = nodes.get(wallet);
     const token = tokens.find(({ id }) => id === node?.tokenId);
@@ -77,7 +83,7 @@ export function tokenSteps(
   spare: readonly bigint[],
 ): readonly Step[] {
   const { owner } = membership;
-  const { holder, grants } = grantsOf(deployment, membership, spare);
+  const { holder, grants } = planGrants(deployment, membership, spare);
   const call = { to: deployment.contract, value: 0n } as const;
   return grants.flatMap(({ name, wallet, id, from }) => {
     if (from === "member") return [];
@@ -105,12 +111,12 @@ export function tokenSteps(
 }
 
 /** Lists the members that get no token yet. */
-export function waitingProblems(
+export function listWaitingMembers(
   deployment: Deployment,
   membership: Membership,
   spare: readonly bigint[],
 ): readonly string[] {
-  return grantsOf(deployment, membership, spare)
+  return planGrants(deployment, membership, spare)
     .grants.filter(({ from }) => from === "member")
     .map(
       ({ name, id }) => `${name} gets token ${id} once the leader has removed its present member`,
@@ -118,11 +124,11 @@ export function waitingProblems(
 }
 
 /** @returns how many unused tokens to look for, and their holder */
-export function tokensWanted(
+export function countNeededTokens(
   deployment: Deployment,
   membership: Membership,
 ): { readonly holder: Address; readonly count: number } {
-  const { holder, grants } = grantsOf(deployment, membership, []);
+  const { holder, grants } = planGrants(deployment, membership, []);
   return { holder, count: grants.filter(({ from }) => from !== "spare").length };
 }
 
@@ -135,15 +141,15 @@ type Grant = {
 };
 
 /** The token for each member that lacks one. */
-function grantsOf(
+function planGrants(
   deployment: Deployment,
   membership: Membership,
   spare: readonly bigint[],
 ): { readonly holder: Address; readonly grants: readonly Grant[] } {
   const { members, lost } = deployment;
   const { owner, nodes, staying, tokenCount } = membership;
-  const holder = holderOf(deployment, membership);
-  const loans = loansOf(deployment, membership).filter((loan) => loan.holder === holder);
+  const holder = chooseHolder(deployment, membership);
+  const loans = findLoans(deployment, membership).filter((loan) => loan.holder === holder);
   // A vote to mint may take days, and a removal takes seconds. But the last member cannot be removed.
   const isAwaited = holder !== owner && staying.some((wallet) => !lost.some((is) => is === wallet));
   const sources = [
@@ -165,8 +171,8 @@ function grantsOf(
 }
 
 /** The owner. If votes own the contract, the holder of other members' tokens, who can act when a machine dies. */
-function holderOf(deployment: Deployment, { owner, tokens, nodes }: Membership): Address {
-  if (owner !== votesOf(deployment)?.timelock) return owner;
+function chooseHolder(deployment: Deployment, { owner, tokens, nodes }: Membership): Address {
+  if (owner !== findVoteContracts(deployment)?.timelock) return owner;
   const ids = Object.values(deployment.members).map((wallet) => nodes.get(wallet ?? "0x")?.tokenId);
   const held = tokens.find(({ id }) => ids.includes(id));
   return (held?.holder ?? deployment.founder ?? owner) as Address;

@@ -1,7 +1,7 @@
-/** The votes that own a deployment's contract, or will: their contracts, and what to propose to them. */
+/** The governance that owns a deployment's contract, or will own it: its contracts, and the proposals that it needs. */
 import { computeTimelockAddress, governanceCreations } from "../../contracts/governance.ts";
 import { formatProposeCommand } from "../../contracts/proposal.ts";
-import { optionsText } from "../governance/again.ts";
+import { formatFollowUpOptions } from "../governance/again.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
 import type { Step } from "./planTypes.ts";
@@ -9,14 +9,18 @@ import type { SignerOptions } from "./signer.ts";
 
 type Governed = Pick<Deployment, "founder" | "contracts"> & { readonly contract: Address };
 
-export type Votes = {
+export type VoteContracts = {
   readonly governance: Address;
   /** Owns the contracts that are governed. */
   readonly timelock: Address;
 };
 
 /** @returns null if an owner alone decides */
-export function votesOf({ contract, founder, contracts }: Governed): Votes | null {
+export function findVoteContracts({
+  contract,
+  founder,
+  contracts,
+}: Governed): VoteContracts | null {
   if (founder === null) return null;
   const governance = contracts.governance ?? governanceCreations(contract, founder)[1].address;
   return { governance, timelock: computeTimelockAddress(governance) };
@@ -31,44 +35,44 @@ export type Voter = {
 };
 
 /** The timelock owns the contract once a vote has accepted it. This gives the command that proposes exactly that. */
-export function governanceText(voter: Voter, { owner }: Pick<Membership, "owner">): string[] {
+export function formatGovernanceHint(voter: Voter, { owner }: Pick<Membership, "owner">): string[] {
   const { deployment, rpc } = voter;
-  const votes = votesOf(deployment);
+  const votes = findVoteContracts(deployment);
   if (votes === null) return [];
   const { governance, timelock } = votes;
-  const on = optionsText({ rpc, dataDir: "" }, {});
+  const on = formatFollowUpOptions({ rpc, dataDir: "" }, {});
   const follow = `Have the members follow it: npx dstack-cluster governance ${governance} --cluster …${on}`;
   if (owner === timelock) return [`It belongs to its governance, ${governance}. ${follow}`];
   const { contract, founder } = deployment;
   return [
     `Its governance is ${governance}. ${follow}`,
     `It owns the contract once a vote has accepted it. ${founder} has the tokens for that:`,
-    `  npx dstack-cluster governance stake 100000${optionsOf(voter, governance)}`,
-    `  npx dstack-cluster governance propose --call ${contract} 'acceptOwnership()'${optionsOf(voter, governance)}`,
+    `  npx dstack-cluster governance stake 100000${formatVoterOptions(voter, governance)}`,
+    `  npx dstack-cluster governance propose --call ${contract} 'acceptOwnership()'${formatVoterOptions(voter, governance)}`,
   ];
 }
 
-type Shares = {
+type StepsBySender = {
   /** Steps that no account can send. */
   readonly forVotes: readonly Step[];
   readonly others: readonly Step[];
-  /** Lines that tell how to have the votes decide all of these steps by one proposal. */
+  /** Lines that explain how to put all of these steps into one proposal. */
   readonly proposal: readonly string[];
 };
 
-export function shareOut(voter: Voter, steps: readonly Step[]): Shares {
-  const votes = votesOf(voter.deployment);
+export function splitStepsBySender(voter: Voter, steps: readonly Step[]): StepsBySender {
+  const votes = findVoteContracts(voter.deployment);
   const forVotes = steps.filter(({ by }) => by === votes?.timelock);
   if (votes === null || forVotes.length === 0) return { forVotes, others: steps, proposal: [] };
   const proposal = [
     `Votes own the contract: ${forVotes.map(({ what }) => what).join("; ")}. Propose it:`,
-    `  ${formatProposeCommand(forVotes, optionsOf(voter, votes.governance))}`,
+    `  ${formatProposeCommand(forVotes, formatVoterOptions(voter, votes.governance))}`,
     "Once that is voted for and carried out, run this again: it goes on from there.",
   ];
   return { forVotes, others: steps.filter((step) => !forVotes.includes(step)), proposal };
 }
 
-function optionsOf({ rpc, founderSigns }: Voter, governance: Address): string {
-  const options = optionsText({ rpc, dataDir: "" }, { governance, ...founderSigns });
+function formatVoterOptions({ rpc, founderSigns }: Voter, governance: Address): string {
+  const options = formatFollowUpOptions({ rpc, dataDir: "" }, { governance, ...founderSigns });
   return `${options}${founderSigns === null ? " --account …" : ""}`;
 }

@@ -1,33 +1,33 @@
 /**
  * Finds each member's wallet. A node gets it from dstack's KMS at its first boot, and reports it at
- * `/status` from then on. If somebody else answers there, they gain a little gas, and a token that
+ * `/status` from then on. If somebody else responds there, they gain a little gas, and a token that
  * is useless without keys from the KMS.
  */
 import { join } from "node:path";
 import { z } from "zod";
 import {
-  addressWith,
+  fillPlaceholders,
+  findPlaceholderProblems,
   hasPlaceholders,
-  placeholderProblems,
   withGatewayDomain,
 } from "../../../node/src/config/placeholders.ts";
 import { UsageError } from "../../lib/command.ts";
-import { lineTo } from "../verify/node.ts";
+import { createNodeClient } from "../verify/node.ts";
 import { type Address, address, type Deployment } from "./deployment.ts";
 import { resolveEnvironment } from "./files.ts";
 
 /** By the members' names: a wallet (0x and 40 hex digits) or an instance id (without 0x). */
-export type Given = Readonly<Record<string, string>>;
+export type MemberIdentifiers = Readonly<Record<string, string>>;
 export type Wallets = {
-  /** For a node that does not tell, the wallet that was known before. */
+  /** For a node that does not report its wallet, the wallet that was known before. */
   readonly members: Deployment["members"];
-  /** Why some nodes did not tell, by the members' names. */
+  /** Why some nodes did not report their wallets, by the members' names. */
   readonly unknown: Readonly<Record<string, string>>;
 };
 
-type Found = { readonly wallet: Address } | { readonly why: string };
+type WalletLookup = { readonly wallet: Address } | { readonly why: string };
 
-const answerWithinMs = 5_000;
+const responseTimeoutMs = 5_000;
 const statusSchema = z.object({
   node: z.object({ wallet: address.nullable() }),
   waitingFor: z.string().optional(),
@@ -37,16 +37,18 @@ const statusSchema = z.object({
 export async function findWallets(
   folder: string,
   deployment: Deployment,
-  given: Given,
+  identifiers: MemberIdentifiers,
 ): Promise<Wallets> {
   const found = await Promise.all(
-    Object.entries(deployment.members).map(async ([name, known]): Promise<[string, Found]> => {
-      const { [name]: named } = given;
-      if (named?.startsWith("0x")) return [name, { wallet: named as Address }];
-      if (named === undefined && known !== null) return [name, { wallet: known }];
-      const place = await placeOf(folder, deployment, name, named);
-      return [name, "why" in place ? place : await ask(place.url)];
-    }),
+    Object.entries(deployment.members).map(
+      async ([name, known]): Promise<[string, WalletLookup]> => {
+        const { [name]: identifier } = identifiers;
+        if (identifier?.startsWith("0x")) return [name, { wallet: identifier as Address }];
+        if (identifier === undefined && known !== null) return [name, { wallet: known }];
+        const location = await resolveMemberUrl(folder, deployment, name, identifier);
+        return [name, "why" in location ? location : await fetchWallet(location.url)];
+      },
+    ),
   );
   const wallets = found.map(([name, one]) => {
     return [name, "wallet" in one ? one.wallet : (deployment.members[name] ?? null)];
@@ -72,8 +74,8 @@ function requireDistinct(members: Deployment["members"]): void {
   }
 }
 
-/** The member's URL, from its environment, which may not say it. */
-async function placeOf(
+/** Derives the member's URL from its environment, if that is possible. */
+async function resolveMemberUrl(
   folder: string,
   { contract, gateway }: Deployment,
   name: string,
@@ -82,16 +84,16 @@ async function placeOf(
   const environment = withGatewayDomain(await resolveEnvironment(folder, name, gateway));
   const { ENDPOINT = "" } = environment;
   const ids = { instanceId: instanceId ?? "{instanceId}", appId: contract?.slice(2) ?? "{appId}" };
-  const url = addressWith(ENDPOINT, ids);
+  const url = fillPlaceholders(ENDPOINT, ids);
   if (url !== "" && !hasPlaceholders(url)) return { url };
   if (instanceId === undefined) return { why: "its CVM is not known yet" };
-  const [problem = "ENDPOINT: not set"] = placeholderProblems(environment);
-  return { why: `${join(folder, `${name}.env`)} does not tell where it is: ${problem}` };
+  const [problem = "ENDPOINT: not set"] = findPlaceholderProblems(environment);
+  return { why: `${join(folder, `${name}.env`)} does not give its URL: ${problem}` };
 }
 
-async function ask(url: string): Promise<Found> {
-  const status = await lineTo(url, answerWithinMs).ask(statusSchema, "/status");
-  if (status.kind === "none") return { why: `${url} does not tell its wallet: ${status.reason}` };
+async function fetchWallet(url: string): Promise<WalletLookup> {
+  const status = await createNodeClient(url, responseTimeoutMs).ask(statusSchema, "/status");
+  if (status.kind === "none") return { why: `${url} does not report its wallet: ${status.reason}` };
   const { node, waitingFor = "its guest agent" } = status.value;
   if (node.wallet === null) return { why: `${url} has no wallet yet: it waits for ${waitingFor}` };
   return { wallet: node.wallet };

@@ -1,9 +1,9 @@
-/** Has a cluster run the deployments that an account on its chain decides, such as a DAO. */
+/** Makes a cluster run the deployments that an account on its chain, such as a DAO, records in a deployment book. */
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
 import { deploymentBookCreation, findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { becomes } from "../../lib/wait.ts";
-import { create } from "../jobs/create.ts";
+import { createContract } from "../jobs/create.ts";
 import { openJobs } from "../jobs/open.ts";
 import type { Market } from "../worker/market.ts";
 import type { Where } from "./open.ts";
@@ -17,10 +17,10 @@ const events = deploymentBookAbi.filter(({ type }) => type === "event");
  * @param owner the only account that decides; undefined: the membership contract's owner
  */
 export async function followBook(
-  where: Where,
+  options: Where,
   { owner: chosen, key }: { readonly owner?: string; readonly key: string },
 ) {
-  const { market, account, rpc } = await openJobs({ ...where, key });
+  const { market, account, rpc } = await openJobs({ ...options, key });
   const chainId = Number(await rpc.call("eth_chainId", []));
   if (chainId !== market.chainId) {
     throw new Error(`expected --rpc of the cluster's chain ${market.chainId}, got ${chainId}`);
@@ -28,21 +28,23 @@ export async function followBook(
   const owner = chosen ?? (await membershipReader(rpc, market.contract).owner());
   const creation = deploymentBookCreation(market.contract, owner);
   const development = (await findDevelopmentBook(rpc, market.contract)).address;
-  if (creation.address !== development) await leaveUnused(market, development);
+  if (creation.address !== development) await unfollowUnusedBook(market, development);
   // This comes first: if it is refused, nothing is paid for.
   await market.ask("PUT /api/v1/events/sources/:name", {
     params: { name: "deploymentbook" },
     body: { address: creation.address, events, startBlock: 0 },
   });
-  await create({ account, rpc }, "deployment book", creation);
+  await createContract({ account, rpc }, "deployment book", creation);
   const text = `The cluster follows ${creation.address}, which was made for ${owner}.`;
   return { document: { book: creation.address, owner }, text };
 }
 
 const forgottenWithinMs = 30_000;
 
-/** A local cluster follows its chain's book from the start. That gives way to another owner's while it is unused. */
-async function leaveUnused(market: Pick<Market, "ask">, book: string): Promise<void> {
+/**
+ * A local cluster follows its chain's book from the start. While that book is unused, another owner's may replace it.
+ */
+async function unfollowUnusedBook(market: Pick<Market, "ask">, book: string): Promise<void> {
   const params = { name: "deploymentbook" };
   const followed = () =>
     market.ask<{ readonly address: string }>("GET /api/v1/events/sources/:name", { params }).then(

@@ -25,11 +25,11 @@ export const composeFields: readonly string[] = [
 const unsupported = "not supported";
 
 /** Like `z.strictObject`, but it takes Compose's `x-` keys, which mean nothing. */
-function only<Shape extends z.ZodRawShape>(shape: Shape) {
-  const withoutExtensions = (given: unknown) =>
-    given instanceof Object && !Array.isArray(given)
-      ? Object.fromEntries(Object.entries(given).filter(([key]) => !key.startsWith("x-")))
-      : given;
+function composeObject<Shape extends z.ZodRawShape>(shape: Shape) {
+  const withoutExtensions = (input: unknown) =>
+    input instanceof Object && !Array.isArray(input)
+      ? Object.fromEntries(Object.entries(input).filter(([key]) => !key.startsWith("x-")))
+      : input;
   return z.preprocess(withoutExtensions, z.strictObject(shape).partial());
 }
 
@@ -38,14 +38,14 @@ function oneOf<const Value extends string | boolean>(...values: readonly Value[]
 }
 
 /** Compose's output doubles each dollar sign, so that it can be read again. */
-const text = z.string().transform((given) => given.replaceAll("$$", () => "$"));
+const text = z.string().transform((input) => input.replaceAll("$$", () => "$"));
 const amount = z.union([z.number(), z.string().regex(/^\d+(\.\d+)?$/)]).transform(Number);
 const unitMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
 const durationMs = z
   .string()
   .regex(/^(\d+(\.\d+)?(h|ms|m|s))+$/, "expected a duration, such as 1m30s")
-  .transform((given) => {
-    const parts = [...given.matchAll(/([\d.]+)([a-z]+)/g)];
+  .transform((input) => {
+    const parts = [...input.matchAll(/([\d.]+)([a-z]+)/g)];
     return Math.round(
       parts.reduce((sum, [, n, unit = ""]) => sum + Number(n) * (unitMs[unit] ?? 0), 0),
     );
@@ -54,13 +54,13 @@ const capabilityNames = z.array(
   z.string().transform((name) => name.toUpperCase().replace(/^CAP_/, "")),
 );
 
-const service = only({
+const service = composeObject({
   image: z.string(),
   command: z.array(text).nullable(),
   entrypoint: z.array(text).min(1, "an empty one is not supported").nullable(),
   environment: z.record(z.string(), text.nullable()),
   ports: z.array(
-    only({
+    composeObject({
       target: z.int(),
       published: z
         .union([z.int(), z.string()])
@@ -70,11 +70,11 @@ const service = only({
     }),
   ),
   volumes: z.array(
-    only({
+    composeObject({
       type: oneOf("volume", "tmpfs"),
       source: z.string(),
       target: text,
-      volume: only({}),
+      volume: composeObject({}),
     }).refine(
       ({ type, source }) => type !== "volume" || source !== undefined,
       "a volume without a name is not supported",
@@ -86,7 +86,7 @@ const service = only({
       "options are not supported, except for exec",
     ),
   ),
-  healthcheck: only({
+  healthcheck: composeObject({
     test: z.array(text),
     interval: durationMs,
     timeout: durationMs,
@@ -97,11 +97,11 @@ const service = only({
     ({ test, disable }) => disable === true || test !== undefined,
     "expected a test: the image's own is not run",
   ),
-  deploy: only({
+  deploy: composeObject({
     replicas: z.int(),
     mode: oneOf("replicated"),
-    placement: only({}),
-    resources: only({ limits: only({ cpus: amount, memory: amount }) }),
+    placement: composeObject({}),
+    resources: composeObject({ limits: composeObject({ cpus: amount, memory: amount }) }),
   }),
   scale: z.int(),
   cpus: amount,
@@ -112,9 +112,12 @@ const service = only({
   stop_grace_period: durationMs,
   depends_on: z.record(
     z.string(),
-    only({ condition: oneOf("service_started", "service_healthy"), required: z.boolean() }),
+    composeObject({
+      condition: oneOf("service_started", "service_healthy"),
+      required: z.boolean(),
+    }),
   ),
-  networks: only({ default: only({}).nullable() }),
+  networks: composeObject({ default: composeObject({}).nullable() }),
   network_mode: oneOf("none"),
   // Every replica has these.
   init: oneOf(true),
@@ -123,43 +126,45 @@ const service = only({
 });
 type Service = z.output<typeof service>;
 
-const project = only({
+const project = composeObject({
   name: z.string(),
   services: z.record(z.string(), service),
-  volumes: z.record(z.string(), only({ name: z.string() }).nullable()),
-  networks: only({ default: only({ name: z.string(), ipam: only({}) }).nullable() }),
+  volumes: z.record(z.string(), composeObject({ name: z.string() }).nullable()),
+  networks: composeObject({
+    default: composeObject({ name: z.string(), ipam: composeObject({}) }).nullable(),
+  }),
 });
 
 /**
  * @returns the services, each after those that it depends on
  * @throws UsageError that names everything that is not supported
  */
-export function deploymentsIn(content: unknown): readonly (SpecInput & { name: string })[] {
-  const read = project.safeParse(content);
-  if (!read.success) throw refusal(read.error.issues.flatMap(linesOf));
-  const services = new Map(Object.entries(read.data.services ?? {}));
-  const problems = [...problemsAmong(services)];
-  if (problems.length > 0) throw refusal(problems);
-  return inOrder(services).map(([name, each]) => ({ name, ...specOf(each) }));
+export function parseComposeProject(content: unknown): readonly (SpecInput & { name: string })[] {
+  const parsed = project.safeParse(content);
+  if (!parsed.success) throw unsupportedError(parsed.error.issues.flatMap(formatIssue));
+  const services = new Map(Object.entries(parsed.data.services ?? {}));
+  const problems = [...findProblems(services)];
+  if (problems.length > 0) throw unsupportedError(problems);
+  return sortByDependencies(services).map(([name, each]) => ({ name, ...toSpec(each) }));
 }
 
-function refusal(problems: readonly string[]): UsageError {
+function unsupportedError(problems: readonly string[]): UsageError {
   const head = "nothing was changed, because this Compose file cannot run as it is written:";
   return new UsageError([head, ...problems].join("\n  "));
 }
 
-function linesOf(issue: z.core.$ZodIssue): readonly string[] {
+function formatIssue(issue: z.core.$ZodIssue): readonly string[] {
   return issue.code === "unrecognized_keys"
     ? issue.keys.map((key) => `${[...issue.path, key].join(".")}: ${unsupported}`)
     : [`${issue.path.join(".")}: ${issue.message}`];
 }
 
-function* problemsAmong(services: ReadonlyMap<string, Service>) {
+function* findProblems(services: ReadonlyMap<string, Service>) {
   if (services.size === 0) yield "services: expected at least one";
   const users = new Map<string, string>();
   for (const [name, each] of services) {
     if (each.image === undefined) yield `services.${name}.image: expected one`;
-    for (const volume of volumesOf(each)) {
+    for (const volume of listVolumes(each)) {
       const other = users.get(volume.name) ?? name;
       if (other !== name) {
         yield `services.${name}.volumes: sharing ${volume.name} with ${other} is ${unsupported}`;
@@ -169,7 +174,7 @@ function* problemsAmong(services: ReadonlyMap<string, Service>) {
   }
 }
 
-function inOrder(services: ReadonlyMap<string, Service>): readonly [string, Service][] {
+function sortByDependencies(services: ReadonlyMap<string, Service>): readonly [string, Service][] {
   const left = new Map(services);
   const ordered: [string, Service][] = [];
   while (left.size > 0) {
@@ -177,7 +182,7 @@ function inOrder(services: ReadonlyMap<string, Service>): readonly [string, Serv
       Object.keys(depends_on).every((name) => !left.has(name)),
     );
     if (next === undefined)
-      throw refusal([`depends_on: ${[...left.keys()].join(", ")} wait in a circle`]);
+      throw unsupportedError([`depends_on: ${[...left.keys()].join(", ")} depend on each other`]);
     ordered.push(next);
     left.delete(next[0]);
   }
@@ -185,7 +190,7 @@ function inOrder(services: ReadonlyMap<string, Service>): readonly [string, Serv
 }
 
 /** It has only the fields that the service needs, so that older members can read what they could before. */
-function specOf(given: Service): SpecInput {
+function toSpec(input: Service): SpecInput {
   const {
     image = "",
     command,
@@ -193,11 +198,11 @@ function specOf(given: Service): SpecInput {
     environment = {},
     ports = [],
     restart = "always",
-  } = given;
-  const { deploy, tmpfs = [], stop_grace_period: stopGraceMs } = given;
-  const replicas = deploy?.replicas ?? given.scale;
-  const { cpus: cpu = given.cpus, memory = given.mem_limit } = deploy?.resources?.limits ?? {};
-  const volumes = volumesOf(given);
+  } = input;
+  const { deploy, tmpfs = [], stop_grace_period: stopGraceMs } = input;
+  const replicas = deploy?.replicas ?? input.scale;
+  const { cpus: cpu = input.cpus, memory = input.mem_limit } = deploy?.resources?.limits ?? {};
+  const volumes = listVolumes(input);
   const executable = tmpfs.flatMap((path) => /^(.*):exec$/.exec(path)?.[1] ?? []);
   const restarts = {
     no: "never",
@@ -218,36 +223,38 @@ function specOf(given: Service): SpecInput {
       port: target,
       published: Number(published) || null,
     })),
-    egress: given.network_mode !== "none",
+    egress: input.network_mode !== "none",
     resources: {
       ...(cpu && { cpu }),
       ...(memory && { memoryMb: Math.ceil(memory / 2 ** 20) }),
     },
     writable: [
       ...tmpfs.filter((path) => !path.includes(":")),
-      ...(given.volumes ?? []).flatMap(({ type, target = "" }) => (type === "tmpfs" ? target : [])),
+      ...(input.volumes ?? []).flatMap(({ type, target = "" }) => (type === "tmpfs" ? target : [])),
     ],
     ...(executable.length > 0 && { executable }),
     ...(volumes.length > 0 && { volumes }),
-    capabilities: capabilitiesOf(given),
-    health: healthOf(given),
+    capabilities: toCapabilities(input),
+    health: toHealthCheck(input),
     policy: { restart: restarts[restart], ...(stopGraceMs !== undefined && { stopGraceMs }) },
   };
 }
 
-function volumesOf({ volumes = [] }: Service) {
+function listVolumes({ volumes = [] }: Service) {
   return volumes.flatMap(({ type, source = "", target = "" }) =>
     type === "volume" ? { name: source, path: target } : [],
   );
 }
 
-/** Docker gives a container all those that a replica may have. The service refuses any other that is added. */
-function capabilitiesOf({ cap_add = [], cap_drop = [] }: Service) {
-  const kept = capabilities.filter((name) => !cap_drop.includes("ALL") && !cap_drop.includes(name));
-  return [...new Set([...kept, ...cap_add])] as (typeof capabilities)[number][];
+/** By default Docker grants a container every capability that a replica may have. The service refuses any other. */
+function toCapabilities({ cap_add = [], cap_drop = [] }: Service) {
+  const remaining = capabilities.filter(
+    (name) => !cap_drop.includes("ALL") && !cap_drop.includes(name),
+  );
+  return [...new Set([...remaining, ...cap_add])] as (typeof capabilities)[number][];
 }
 
-function healthOf({ healthcheck = {} }: Service): NonNullable<SpecInput["health"]> | null {
+function toHealthCheck({ healthcheck = {} }: Service): NonNullable<SpecInput["health"]> | null {
   const { test: [kind, ...words] = ["NONE"], disable, interval, timeout, retries } = healthcheck;
   const { start_period: startMs } = healthcheck;
   if (disable === true || kind === "NONE") return null;

@@ -1,4 +1,4 @@
-/** Under Compose, a service's name is a host's name for the others. Among deployments it is not, and `run` says so. */
+/** Under Compose, services reach each other by name. Deployments do not, so `run` warns about it. */
 import type { SpecInput } from "./composeFile.ts";
 
 type Service = {
@@ -9,11 +9,11 @@ type Service = {
 };
 
 /**
- * These are warnings, not refusals: a value such as `redis` may be no host at all. A name may also stand in the image,
- * so every project gets the advice until it has a front or uses one.
+ * These are warnings, not errors: a value such as `redis` may not be a host at all. A name may also be built into the
+ * image, so every project gets the advice until it has a front or uses one.
  */
-export function warningsOfNames(services: readonly Service[]): readonly string[] {
-  const mentions = services.flatMap(mentionsIn);
+export function findHostNameWarnings(services: readonly Service[]): readonly string[] {
+  const mentions = services.flatMap(findHostMentions);
   const hasNeighbours = services.some(({ neighbours = [] }) => neighbours.length > 0);
   const isLinked = services.some(({ whole }) => whole.front?.length || whole.uses?.length);
   if (mentions.length === 0 && (isLinked || !hasNeighbours)) return [];
@@ -25,19 +25,19 @@ export function warningsOfNames(services: readonly Service[]): readonly string[]
   ];
 }
 
-function mentionsIn({ name, neighbours = [], whole }: Service): readonly string[] {
+function findHostMentions({ name, neighbours = [], whole }: Service): readonly string[] {
   const { env = {}, entrypoint = [], command = [] } = whole;
   const texts = [...Object.entries(env), ["its command", [...entrypoint, ...command].join(" ")]];
-  return texts.flatMap(([place = "", text = ""]) =>
+  return texts.flatMap(([setting = "", text = ""]) =>
     neighbours
       .filter(
-        (other) => isHostIn(text, other) || (text === other && /host|addr|server/i.test(place)),
+        (other) => isHostIn(text, other) || (text === other && /host|addr|server/i.test(setting)),
       )
-      .map((other) => `  ${name} has the host ${other} in ${place}, and will not reach it.`),
+      .map((other) => `  ${name} has the host ${other} in ${setting}, and will not reach it.`),
   );
 }
 
-/** Whether the name stands in a URL as its host, or before a port. */
+/** Whether the name appears as the host of a URL, or before a port. */
 function isHostIn(text: string, name: string): boolean {
   const hosts = text.matchAll(
     /(?:\/\/|@)([\w.-]+)(?![\w.-]|:[^/\s]*@|@)|([\w.-]+):\d+(?![^/\s]*@)/g,

@@ -1,4 +1,4 @@
-/** Compares what a deployment is to run with what it runs. */
+/** Compares a deployment's requested spec with its current one. */
 import { isDeepStrictEqual } from "node:util";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { type DeploymentSpec, groups } from "../../../node/src/services/deployments/spec.ts";
@@ -9,12 +9,12 @@ export type Difference = { readonly field: string; readonly from?: unknown; read
 const nested: readonly string[] = [...groups, "env", "health"];
 const sealed = ["sealedEnv", "registryAuth"];
 
-export function differences(before: DeploymentSpec, after: DeploymentSpec): readonly Difference[] {
-  const [old, anew] = [flat(before), flat(after)];
-  return [...new Set([...old.keys(), ...anew.keys()])].flatMap((field) => {
-    const [from, to] = [old.get(field), anew.get(field)];
+export function diffSpecs(before: DeploymentSpec, after: DeploymentSpec): readonly Difference[] {
+  const [old, updated] = [flattenSpec(before), flattenSpec(after)];
+  return [...new Set([...old.keys(), ...updated.keys()])].flatMap((field) => {
+    const [from, to] = [old.get(field), updated.get(field)];
     if (isDeepStrictEqual(from, to)) return [];
-    // Sealed texts are long, and tell nothing.
+    // Sealed values are long and unreadable.
     return sealed.includes(field)
       ? { field, from: from && "sealed", to: to && "sealed anew" }
       : { field, from, to };
@@ -22,7 +22,7 @@ export function differences(before: DeploymentSpec, after: DeploymentSpec): read
 }
 
 /** Fields by names such as `resources.cpu`. */
-function flat(spec: DeploymentSpec): ReadonlyMap<string, unknown> {
+function flattenSpec(spec: DeploymentSpec): ReadonlyMap<string, unknown> {
   return new Map(
     Object.entries(spec).flatMap(([field, value]): [string, unknown][] =>
       nested.includes(field)
@@ -33,13 +33,13 @@ function flat(spec: DeploymentSpec): ReadonlyMap<string, unknown> {
 }
 
 /** @param changes null if no deployment has that name */
-export function diffText(name: string, changes: readonly Difference[] | null): string {
+export function formatDiff(name: string, changes: readonly Difference[] | null): string {
   if (changes === null) return `${name} is new.`;
   if (changes.length === 0) return `${name} has these settings already.`;
-  return [`${name} changes:`, ...diffLines(changes)].join("\n");
+  return [`${name} changes:`, ...formatDiffLines(changes)].join("\n");
 }
 
-export function diffLines(changes: readonly Difference[]): readonly string[] {
+export function formatDiffLines(changes: readonly Difference[]): readonly string[] {
   const line = (sign: string, field: string, value: unknown) =>
     value === undefined ? [] : [`${sign} ${printable(field)}: ${JSON.stringify(value)}`];
   return changes.flatMap(({ field, from, to }) => [

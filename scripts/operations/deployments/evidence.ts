@@ -1,31 +1,31 @@
 /**
- * Checks that the members run what is wanted. Their state proves what that is, and each member's machine vouches for
- * what it runs.
+ * Checks that the members run the requested spec. A state proof gives the spec, and each member's quote attests what it
+ * runs.
  *
- * Safety assumes: what `verify` does of quotes, and `receipt` of proofs. The answering node is not believed, but it can
- * leave out what else runs. That a proof is not an old one follows from the members' word, which covers a nonce of this
- * call.
+ * Safety assumes: the same as `verify` for quotes, and as `receipt` for proofs. The responding node is not trusted, but
+ * it can omit other things that run. The members' statements include this call's nonce, which shows that the proof is
+ * not stale.
  */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { memberWord } from "../../../node/src/framework/memberWord.ts";
 import { templateHash } from "../../../node/src/services/deployments/member/containerConfig.ts";
-import { keptSpec } from "../../../node/src/services/deployments/spec.ts";
+import { storedSpec } from "../../../node/src/services/deployments/spec.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import type { NamesByWallet } from "../../lib/memberNames.ts";
 import { readJson } from "../../lib/readJson.ts";
-import { failed, ok, type StepTaken } from "../receipts/certificate.ts";
+import { failed, ok, type VerificationStep } from "../receipts/certificate.ts";
 import { verifyProof } from "../receipts/proof.ts";
 import type { SavedRoster } from "../receipts/roster.ts";
 import type { ClusterOnChain } from "../verify/contract.ts";
-import type { Standards } from "../verify/evidenceTypes.ts";
-import { expectVouched } from "../verify/vouched.ts";
+import type { AttestationPolicy } from "../verify/evidenceTypes.ts";
+import { requireAttested } from "../verify/vouched.ts";
 import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
 
 const quoted = z.object({ quote: z.string(), eventLog: z.string(), text: z.string() });
-const answer = z.object({
+const evidenceSchema = z.object({
   desired: z.unknown(),
   members: z.array(
     z.union([
@@ -34,10 +34,10 @@ const answer = z.object({
     ]),
   ),
 });
-type MemberStatement = z.output<typeof answer>["members"][number];
+type MemberStatement = z.output<typeof evidenceSchema>["members"][number];
 
 /** A member's statement in its quote. @see told.ts of the service */
-const word = z.object({
+const statementSchema = z.object({
   chainId: z.number(),
   contract: z.string(),
   member: z.string(),
@@ -60,37 +60,37 @@ const word = z.object({
     }),
   ),
 });
-const row = z.object({
+const deploymentRowSchema = z.object({
   image: z.string().nullable(),
-  spec: keptSpec,
+  spec: storedSpec,
 });
 
-export type Held = {
+export type VerificationContext = {
   readonly cluster: ClusterOnChain;
-  readonly standards: Standards;
+  readonly standards: AttestationPolicy;
   readonly roster: SavedRoster;
   readonly names: NamesByWallet;
 };
 
-export async function examineDeployment(
+export async function verifyDeployment(
   { text }: Pick<Cluster, "text">,
   name: string,
-  held: Held,
-): Promise<readonly StepTaken[]> {
+  context: VerificationContext,
+): Promise<readonly VerificationStep[]> {
   const nonce = randomBytes(32).toString("hex");
   const path = `/api/v1/deployments/${encodeURIComponent(name)}/evidence?nonce=${nonce}`;
-  const read = readJson(await text(path), answer);
-  if (!read.ok) return [failed("answer", read.problem)];
-  const { desired, members } = read.value;
+  const parsed = readJson(await text(path), evidenceSchema);
+  if (!parsed.ok) return [failed("answer", parsed.problem)];
+  const { desired, members } = parsed.value;
   const count = new Set(members.map(({ member }) => member)).size;
   if (count === 0 || count < members.length) {
     return [failed("answer", "expected members, and each of them once")];
   }
-  const { steps, wanted } = await desiredIn(desired, name, held.roster);
+  const { steps, wanted } = await readDesiredSpec(desired, name, context.roster);
   if (wanted === null) return steps;
   const { image, replicas } = wanted;
   const found = await Promise.all(
-    members.map((report) => examineMember(report, { ...held, ...wanted, name, nonce })),
+    members.map((report) => verifyMemberStatement(report, { ...context, ...wanted, name, nonce })),
   );
   const running = found.reduce((sum, { count }) => sum + count, 0);
   const summary = `${running} of ${replicas} run ${image} with the settings that are wanted`;
@@ -99,7 +99,7 @@ export async function examineDeployment(
 }
 
 /** Reads the spec from a state that a quorum of the contract's members signed. */
-async function desiredIn(proof: unknown, name: string, roster: SavedRoster) {
+async function readDesiredSpec(proof: unknown, name: string, roster: SavedRoster) {
   const { steps, proof: proven } = await verifyProof(JSON.stringify(proof), roster);
   const key = `dstack-cluster/deployments/deployments/${name}`;
   const keyText = proven?.key.text ?? "another key";
@@ -110,19 +110,19 @@ async function desiredIn(proof: unknown, name: string, roster: SavedRoster) {
     };
   }
   const bytes = Buffer.from(proven?.held?.value.base64 ?? "", "base64");
-  const read = readJson(bytes.toString("utf8"), row);
-  const image = read.ok ? read.value.image : null;
-  if (!read.ok || image === null) {
-    const why = read.ok ? "its image is still looked for" : "it is not there";
+  const parsed = readJson(bytes.toString("utf8"), deploymentRowSchema);
+  const image = parsed.ok ? parsed.value.image : null;
+  if (!parsed.ok || image === null) {
+    const why = parsed.ok ? "its image is still looked for" : "it is not there";
     return { wanted: null, steps: [...steps, failed("deployment", why)] };
   }
-  const { spec } = read.value;
+  const { spec } = parsed.value;
   const { replicas } = spec;
   const wanted = { image, replicas, template: templateHash(spec) };
   return { wanted, steps: [...steps, ok("deployment", `${replicas} of ${image}`)] };
 }
 
-type ExpectedRun = Held & {
+type ExpectedRun = VerificationContext & {
   readonly name: string;
   readonly nonce: string;
   /** The proven value, as in the next fields. */
@@ -132,25 +132,25 @@ type ExpectedRun = Held & {
   readonly template: string;
 };
 
-async function examineMember(
+async function verifyMemberStatement(
   report: MemberStatement,
   { cluster, standards, names, ...expected }: ExpectedRun,
-): Promise<{ readonly steps: readonly StepTaken[]; readonly count: number }> {
+): Promise<{ readonly steps: readonly VerificationStep[]; readonly count: number }> {
   const member = cluster.members.find(({ id }) => id === report.member);
   const step = memberName(report, names);
   const refused = (detail: string) => ({ steps: [failed(step, detail)], count: 0 });
   if ("problem" in report) return refused(report.problem);
   if (member === undefined) return refused("the contract does not list it");
   try {
-    await expectVouched(memberWord("deployments", report.text), { ...report, member }, standards);
+    await requireAttested(memberWord("deployments", report.text), { ...report, member }, standards);
   } catch (error) {
     return refused(reasonOf(error));
   }
-  return judgeWord({ ...report, step }, { cluster, ...expected });
+  return checkStatement({ ...report, step }, { cluster, ...expected });
 }
 
-/** Judges a text that the member's machine vouches for. */
-export function judgeWord(
+/** Checks a statement whose quote has been verified. */
+export function checkStatement(
   { member, text, step }: { readonly member: string; readonly text: string; readonly step: string },
   {
     cluster,
@@ -159,13 +159,13 @@ export function judgeWord(
     image,
     replicas,
     template,
-  }: Omit<ExpectedRun, keyof Held> & {
+  }: Omit<ExpectedRun, keyof VerificationContext> & {
     readonly cluster: Pick<ClusterOnChain, "chainId" | "contract">;
   },
 ) {
-  const read = readJson(text, word);
-  if (!read.ok) return { steps: [failed(step, `its text: ${read.problem}`)], count: 0 };
-  const { runs, deployment, ...domain } = read.value;
+  const parsed = readJson(text, statementSchema);
+  if (!parsed.ok) return { steps: [failed(step, `its text: ${parsed.problem}`)], count: 0 };
+  const { runs, deployment, ...domain } = parsed.value;
   const { chainId, contract } = cluster;
   for (const [field, expected] of Object.entries({ chainId, contract, member, nonce })) {
     const actual = domain[field as keyof typeof domain];

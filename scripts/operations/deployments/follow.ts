@@ -1,51 +1,58 @@
-/** `deployment logs --follow`: asks for each replica's new output again and again, also of replicas that start later. */
+/** `deployment logs --follow`: polls each replica for new output, including replicas that start later. */
 import { setTimeout as pause } from "node:timers/promises";
 import { RefusedError } from "../../../node/client/index.ts";
 import type { Output } from "../../../node/src/services/deployments/member/output.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import type { Cluster } from "./open.ts";
-import { deploymentOf } from "./wait.ts";
+import { fetchDeployment } from "./wait.ts";
 
-type Following = {
+type FollowLogsOptions = {
   readonly name: string;
   readonly tail: number;
   readonly replica?: string;
   readonly say: (line: string) => void;
-  /** For what keeps a replica's output away. Each reason that lasts is told once. */
+  /** Reports why a replica's output is unavailable. Each lasting reason is reported once. */
   readonly complain: (line: string) => void;
 };
 
 /** Shorter than the pause before a restart, which removes the old container's output. */
-const lookMs = 500;
+const pollIntervalMs = 500;
 /** The most that a member returns at once. */
 const linesMax = 10_000;
 
-/** Resolves once the deployment, or the one replica, is gone. Members that are away for a time do not end it. */
-export async function follow(cluster: Pick<Cluster, "call" | "text">, wanted: Following) {
-  const { name, replica, complain } = wanted;
-  const readers = new Map<string, ReturnType<typeof readerOf>>();
-  for (let tail = wanted.tail; ; tail = linesMax) {
-    const shown = await deploymentOf(cluster, name).catch((error: unknown) => {
+/**
+ * Resolves once the deployment, or the one replica, is gone. It continues while members are temporarily unreachable.
+ */
+export async function follow(cluster: Pick<Cluster, "call" | "text">, options: FollowLogsOptions) {
+  const { name, replica, complain } = options;
+  const readers = new Map<string, ReturnType<typeof createLogReader>>();
+  for (let tail = options.tail; ; tail = linesMax) {
+    const deployment = await fetchDeployment(cluster, name).catch((error: unknown) => {
       if (error instanceof RefusedError && error.status === 404) return null;
       if (error instanceof RefusedError && error.status < 429) throw error;
       complain(reasonOf(error));
       return undefined;
     });
-    if (shown === null) return;
-    const ids = shown?.replicas.filter(({ state }) => state !== "lost").map(({ id }) => id);
+    if (deployment === null) return;
+    const ids = deployment?.replicas.filter(({ state }) => state !== "lost").map(({ id }) => id);
     if (replica !== undefined && ids?.includes(replica) === false) return;
     for (const id of ids?.filter((each) => each === (replica ?? each)) ?? []) {
-      const read = readers.get(id) ?? readerOf(cluster, wanted, id, tail);
+      const read = readers.get(id) ?? createLogReader(cluster, options, id, tail);
       readers.set(id, read);
       void read();
     }
-    await pause(lookMs);
+    await pause(pollIntervalMs);
   }
 }
 
 /** @returns a function that prints the replica's new lines. A slow member holds up only its own replicas */
-function readerOf({ text }: Pick<Cluster, "text">, wanted: Following, id: string, first: number) {
-  const { name, say, complain } = wanted;
+function createLogReader(
+  { text }: Pick<Cluster, "text">,
+  options: FollowLogsOptions,
+  id: string,
+  first: number,
+) {
+  const { name, say, complain } = options;
   let [tail, isBusy] = [first, false];
   let after: string | null = null;
   let problem: string | undefined;

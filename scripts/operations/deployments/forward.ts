@@ -13,32 +13,32 @@ import { host } from "../../target/ports.ts";
 import { connectTls } from "../../target/tls.ts";
 import { listen, pipeSockets } from "../connect/tunnel.ts";
 import type { Cluster } from "./open.ts";
-import { deploymentOf } from "./wait.ts";
+import { fetchDeployment } from "./wait.ts";
 import type { Port } from "./wanted.ts";
 
-/** Limit for a connection, before the next replica is tried, and for a look. */
-const reachMs = 3_000;
+/** Timeout for a connection, before the next replica is tried, and for fetching the replicas' URLs. */
+const connectTimeoutMs = 3_000;
 /** A replica that has to stop still serves for two seconds. */
-const lookMs = 1_000;
+const pollIntervalMs = 1_000;
 /** A machine that fails does not close its connections. */
-const aliveMs = 30_000;
+const keepAliveMs = 30_000;
 
-type Look = () => Promise<readonly string[]>;
+type FetchUrls = () => Promise<readonly string[]>;
 
 /** @throws UsageError for a port that the deployment does not have */
 export async function forward(
   cluster: Cluster,
   { name, port: requested }: { readonly name: string; readonly port?: Port },
 ): Promise<Pick<Result, "document" | "text" | "rest">> {
-  const { ports } = (await deploymentOf(cluster, name)).spec;
+  const { ports } = (await fetchDeployment(cluster, name)).spec;
   const port = requested?.port ?? ports[0]?.port;
   if (port === undefined || ports.every((published) => published.port !== port)) {
     const all = ports.map((published) => published.port).join(", ") || "none";
     throw new UsageError(`--port: expected one of ${name}'s own, such as 8080:8000; it has ${all}`);
   }
-  const own = requested?.published ?? port;
-  await openFront(own, () => urlsOf(cluster, name, port));
-  const address = `${host}:${own}`;
+  const localPort = requested?.published ?? port;
+  await openFront(localPort, () => fetchReplicaUrls(cluster, name, port));
+  const address = `${host}:${localPort}`;
   return {
     document: { address, port },
     text: `${address} leads to healthy replicas of ${name}, until Ctrl-C.`,
@@ -47,8 +47,8 @@ export async function forward(
 }
 
 /** The URLs at which healthy replicas serve that port of their containers. */
-async function urlsOf({ call }: Pick<Cluster, "call">, name: string, port: number) {
-  const options = { params: { name }, consistency: "local", timeoutMs: reachMs } as const;
+async function fetchReplicaUrls({ call }: Pick<Cluster, "call">, name: string, port: number) {
+  const options = { params: { name }, consistency: "local", timeoutMs: connectTimeoutMs } as const;
   const { replicas } = await call("GET /api/v1/deployments/:name", options);
   return replicas
     .filter(({ state }) => state === "healthy" || state === "silent")
@@ -58,16 +58,16 @@ async function urlsOf({ call }: Pick<Cluster, "call">, name: string, port: numbe
 }
 
 /**
- * Hands each connection to the next replica that takes it, or closes it if none does.
+ * Forwards each connection to the next replica that accepts it, or closes it if none does.
  *
- * @param look returns the replicas' URLs; if it fails, the last ones are used
+ * @param fetchUrls returns the replicas' URLs; if it fails, the last ones are used
  * @throws Error if the port is taken
  */
-export async function openFront(port: number, look: Look): Promise<Server> {
-  let urls = await look();
+export async function openFront(port: number, fetchUrls: FetchUrls): Promise<Server> {
+  let urls = await fetchUrls();
   let turn = 0;
 
-  async function reach(): Promise<Socket | null> {
+  async function connectToReplica(): Promise<Socket | null> {
     turn = (turn + 1) % Math.max(1, urls.length);
     for (const url of [...urls.slice(turn), ...urls.slice(0, turn)]) {
       const replica = await connectTo(new URL(url)).catch(() => null);
@@ -76,38 +76,38 @@ export async function openFront(port: number, look: Look): Promise<Server> {
     return null;
   }
 
-  async function lead(client: Socket): Promise<void> {
-    const replica = await reach();
+  async function forwardClient(client: Socket): Promise<void> {
+    const replica = await connectToReplica();
     if (replica === null || client.destroyed) {
       client.destroy();
       replica?.destroy();
       return;
     }
-    replica.setKeepAlive(true, aliveMs);
+    replica.setKeepAlive(true, keepAliveMs);
     pipeSockets(client, replica);
     pipeSockets(replica, client);
   }
 
-  async function follow(): Promise<void> {
+  async function pollUrls(): Promise<void> {
     while (server.listening) {
-      await pause(lookMs, undefined, { ref: false });
-      urls = await look().catch(() => urls);
+      await pause(pollIntervalMs, undefined, { ref: false });
+      urls = await fetchUrls().catch(() => urls);
     }
   }
 
-  // A client that has sent everything may still wait for the answer.
+  // A client that has sent everything may still wait for the response.
   const server = createServer({ allowHalfOpen: true }, (client) => {
     client.on("error", () => client.destroy());
-    void lead(client);
+    void forwardClient(client);
   });
   await listen(server, port);
-  void follow();
+  void pollUrls();
   return server;
 }
 
-/** Uses TLS if a proxy in front of the replica ends it, as dstack's gateway does. */
+/** Uses TLS if a proxy in front of the replica terminates it, as dstack's gateway does. */
 async function connectTo(url: URL): Promise<Socket> {
-  const signal = AbortSignal.timeout(reachMs);
+  const signal = AbortSignal.timeout(connectTimeoutMs);
   if (url.protocol === "https:") return connectTls(url, { pin: null, signal });
   const socket = connect({ host: url.hostname, port: Number(url.port || 80), allowHalfOpen: true });
   await once(socket, "connect", { signal }).catch((error: unknown) => {

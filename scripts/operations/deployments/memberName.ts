@@ -1,9 +1,9 @@
-/** How `deployment` and `run` call a member. */
+/** The names by which `deployment` and `run` show members. */
 import { z } from "zod";
 import type { NamesByWallet } from "../../lib/memberNames.ts";
 import { readJson } from "../../lib/readJson.ts";
 
-export type Named = { readonly member: string; readonly endpoint?: string | null };
+export type MemberRef = { readonly member: string; readonly endpoint?: string | null };
 
 /** Members of earlier releases report no names. */
 const membersSchema = z.array(
@@ -20,7 +20,7 @@ export function parseMemberNames(response: string): NamesByWallet {
 }
 
 /** The member's name, or its wallet if it is no longer on the contract, and its host if that is known. */
-export function memberName({ member, endpoint }: Named, names: NamesByWallet): string {
+export function memberName({ member, endpoint }: MemberRef, names: NamesByWallet): string {
   const name = names.get(member) ?? member;
   const host = URL.parse(endpoint ?? "")?.host;
   return host === undefined ? name : `${name} (${host})`;

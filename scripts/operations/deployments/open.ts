@@ -37,8 +37,8 @@ export async function openCluster(where: Where) {
       const { contract, rpc } = await findContract(where, callMsMax);
       const domain = await domainAt(members, contract);
       const whose = { ...domain, service: "deployments", owner } as const;
-      const key = JSON.parse(await text("/api/v1/deployments/env-key")) as Key;
-      return sealFor(key, rpc, env, whose);
+      const key = JSON.parse(await text("/api/v1/deployments/env-key")) as SealingKey;
+      return verifyKeyAndSeal(key, rpc, env, whose);
     },
   };
 }

@@ -3,9 +3,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { RefusedError } from "../../../node/client/index.ts";
 import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
-import { untilGone } from "./wait.ts";
+import { waitUntilGone } from "./wait.ts";
 
-const lookMs = 500;
+const pollIntervalMs = 500;
 
 type Removal = { readonly name: string; readonly timeout: number };
 
@@ -13,12 +13,12 @@ export async function removeDeployment(
   cluster: Cluster,
   { name, timeout, volumes: withVolumes = false }: Removal & { readonly volumes?: boolean },
 ) {
-  const ids = (await volumesOf(cluster, name)).map(({ id }) => id);
+  const ids = (await fetchVolumes(cluster, name)).map(({ id }) => id);
   await cluster.call("DELETE /api/v1/deployments/:name", { params: { name } }).catch((error) => {
     // Its volumes may be all that is left of it.
-    if (!(withVolumes && ids.length > 0 && isUnknown(error))) throw error;
+    if (!(withVolumes && ids.length > 0 && isNotFound(error))) throw error;
   });
-  await untilGone(cluster, name, timeout * 1_000);
+  await waitUntilGone(cluster, name, timeout * 1_000);
   if (ids.length === 0) return { document: { name }, text: `${name} is gone.` };
   if (withVolumes) {
     const { document, text } = await removeVolumes(cluster, { name, ids, timeout, force: true });
@@ -40,33 +40,34 @@ export async function removeVolumes(
   }: Removal & { readonly ids: readonly string[]; readonly force?: boolean },
 ) {
   for (const id of ids) {
-    const asked = { params: { name, id }, query: { force: force ? "true" : "false" } } as const;
-    await cluster.call("DELETE /api/v1/deployments/:name/volumes/:id", asked);
+    const request = { params: { name, id }, query: { force: force ? "true" : "false" } } as const;
+    await cluster.call("DELETE /api/v1/deployments/:name/volumes/:id", request);
   }
   const document = { name, removed: ids };
   const names = await cluster.names();
-  for (const beganMs = performance.now(); ; await pause(lookMs)) {
-    const left = (await volumesOf(cluster, name)).filter(({ id }) => ids.includes(id));
+  for (const startMs = performance.now(); ; await pause(pollIntervalMs)) {
+    const left = (await fetchVolumes(cluster, name)).filter(({ id }) => ids.includes(id));
     if (left.length === 0) return { document, text: `Removed: ${ids.join(", ")}.` };
     const machines = await cluster.call("GET /api/v1/machines");
-    const isAway = (member: string) => machines.some((each) => each.member === member && each.lost);
+    const isUnreachable = (member: string) =>
+      machines.some((each) => each.member === member && each.lost);
     const where = left.map((volume) => `${volume.id} at ${memberName(volume, names)}`).join(", ");
-    if (left.every(({ member }) => isAway(member))) {
+    if (left.every(({ member }) => isUnreachable(member))) {
       return { document, text: `Removed. Members delete these when they are back: ${where}.` };
     }
-    if (performance.now() - beganMs > timeout * 1_000) {
+    if (performance.now() - startMs > timeout * 1_000) {
       throw new Error(`removed, and not deleted yet: ${where}. Members go on trying`);
     }
   }
 }
 
-/** Members of e48c7c7e have no such route, and no volumes. */
-async function volumesOf({ call }: Cluster, name: string) {
+/** Members of version 0.1.0 have no such route, and no volumes. */
+async function fetchVolumes({ call }: Cluster, name: string) {
   const all = await call("GET /api/v1/volumes", { consistency: "linearizable" }).catch((error) => {
-    if (isUnknown(error)) return [];
+    if (isNotFound(error)) return [];
     throw error;
   });
   return all.filter(({ deployment }) => deployment === name);
 }
 
-const isUnknown = (error: unknown) => error instanceof RefusedError && error.status === 404;
+const isNotFound = (error: unknown) => error instanceof RefusedError && error.status === 404;

@@ -1,23 +1,23 @@
 /** The spec that a command line requests. If the deployment exists, it keeps the fields that are not given. */
 import { isDeepStrictEqual } from "node:util";
 import { RefusedError } from "../../../node/client/index.ts";
-import { readAs } from "../../../node/src/framework/expected.ts";
+import { parseInput } from "../../../node/src/framework/expected.ts";
 import { loginOwner } from "../../../node/src/services/deployments/registry.ts";
 import {
   type DeploymentSpec,
   deploymentSpec,
   groups,
-  keptSpec,
+  mergeFields,
   namedSpec,
-  over,
+  storedSpec,
 } from "../../../node/src/services/deployments/spec.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { SpecInput } from "./composeFile.ts";
 import { composeFields } from "./composeFile.ts";
-import { differences } from "./diff.ts";
+import { diffSpecs } from "./diff.ts";
 import type { Cluster } from "./open.ts";
-import { deploymentOf } from "./wait.ts";
-import type { Wanted } from "./wanted.ts";
+import { fetchDeployment } from "./wait.ts";
+import type { DeploymentRequest } from "./wanted.ts";
 
 /**
  * Returns the request with its secrets sealed.
@@ -26,15 +26,16 @@ import type { Wanted } from "./wanted.ts";
  * @returns `body`: the given fields; `whole`: the resulting spec; `kept`: fields that keep a value other than their
  *   default; `changes`: null if the deployment is new
  */
-export async function requestFor(
+export async function buildRequest(
   cluster: Pick<Cluster, "call" | "seal">,
-  { name, settings, secrets, login, isWhole = false }: Wanted,
+  { name, settings, secrets, login, isWhole = false }: DeploymentRequest,
 ) {
-  const before = await specOf(cluster, name);
-  const base = before !== null && isWhole ? beyondCompose(before) : before;
-  const whole = base === null ? settings : { ...over(base, settings), image: settings.image };
-  const read = readAs(namedSpec, "deployment", { ...whole, name });
-  if ("problems" in read) throw new UsageError(`${name}: ${read.problems.join("; ")}`);
+  const before = await fetchSpec(cluster, name);
+  const base = before !== null && isWhole ? keepNonComposeFields(before) : before;
+  const whole =
+    base === null ? settings : { ...mergeFields(base, settings), image: settings.image };
+  const parsed = parseInput(namedSpec, "deployment", { ...whole, name });
+  if ("problems" in parsed) throw new UsageError(`${name}: ${parsed.problems.join("; ")}`);
   const hasSecrets = Object.keys(secrets).length > 0;
   const owner = loginOwner(name, settings.image);
   const sealed = {
@@ -44,8 +45,8 @@ export async function requestFor(
   return {
     body: { ...settings, ...sealed },
     whole: { ...whole, ...sealed },
-    kept: base === null ? [] : keptOf(base, { ...settings, ...sealed }),
-    changes: before && differences(before, deploymentSpec.parse({ ...whole, ...sealed })),
+    kept: base === null ? [] : listKeptFields(base, { ...settings, ...sealed }),
+    changes: before && diffSpecs(before, deploymentSpec.parse({ ...whole, ...sealed })),
   };
 }
 
@@ -67,36 +68,36 @@ export async function requireAccepted(
   }
 }
 
-/** What a Compose file cannot say stays as it is. Whatever it leaves out of the rest goes back to its default. */
-function beyondCompose(before: DeploymentSpec): DeploymentSpec {
+/** Settings that a Compose file cannot express are kept. Other settings that it omits return to their defaults. */
+function keepNonComposeFields(before: DeploymentSpec): DeploymentSpec {
   const { atMostOnce, stopAfterDisconnectMs } = before.policy;
   const kept = Object.entries(before).filter(([field]) => !composeFields.includes(field));
   const policy = { atMostOnce, stopAfterDisconnectMs };
-  return keptSpec.parse({ ...Object.fromEntries(kept), image: before.image, policy });
+  return storedSpec.parse({ ...Object.fromEntries(kept), image: before.image, policy });
 }
 
-async function specOf(cluster: Pick<Cluster, "call">, name: string) {
+async function fetchSpec(cluster: Pick<Cluster, "call">, name: string) {
   try {
-    return (await deploymentOf(cluster, name)).spec;
+    return (await fetchDeployment(cluster, name)).spec;
   } catch (error) {
     if (error instanceof RefusedError && error.status === 404) return null;
     throw error;
   }
 }
 
-function keptOf(before: DeploymentSpec, given: SpecInput): readonly string[] {
-  const usual = fieldsOf(deploymentSpec.parse({ image: before.image }));
-  const anew = fieldsOf(given);
-  return [...fieldsOf(before)].flatMap(([field, value]) =>
-    anew.has(field) || isDeepStrictEqual(value, usual.get(field)) ? [] : field,
+function listKeptFields(before: DeploymentSpec, input: SpecInput): readonly string[] {
+  const defaults = flattenSpec(deploymentSpec.parse({ image: before.image }));
+  const requested = flattenSpec(input);
+  return [...flattenSpec(before)].flatMap(([field, value]) =>
+    requested.has(field) || isDeepStrictEqual(value, defaults.get(field)) ? [] : field,
   );
 }
 
 /** Fields by names such as `resources.cpu`. */
-function fieldsOf(given: SpecInput): ReadonlyMap<string, unknown> {
+function flattenSpec(input: SpecInput): ReadonlyMap<string, unknown> {
   const isGroup = (field: string) => groups.some((group) => group === field);
   return new Map(
-    Object.entries(given).flatMap(([field, value]): [string, unknown][] =>
+    Object.entries(input).flatMap(([field, value]): [string, unknown][] =>
       isGroup(field)
         ? Object.entries(value ?? {}).map(([inner, each]) => [`${field}.${inner}`, each])
         : [[field, value]],

@@ -1,15 +1,15 @@
 /** `deployment rollback`: returns to an earlier version, and says which settings that changes. */
-import { differences, diffText } from "./diff.ts";
+import { diffSpecs, formatDiff } from "./diff.ts";
 import type { Cluster } from "./open.ts";
-import { deploymentOf } from "./wait.ts";
+import { fetchDeployment } from "./wait.ts";
 
 /** @param to the version's number; by default the last healthy one before this @returns the changes, for people */
 export async function rollBack(
   { call }: Pick<Cluster, "call">,
   { name, to }: { readonly name: string; readonly to?: number },
 ): Promise<string> {
-  const before = await deploymentOf({ call }, name);
-  // A leader of e48c7c7e has no fronts, and names none.
+  const before = await fetchDeployment({ call }, name);
+  // A leader of version 0.1.0 has no fronts, and reports none.
   const { spec, closedFronts = [] } =
     to === undefined
       ? await call("POST /api/v1/deployments/:name/rollback", { params: { name } })
@@ -20,5 +20,5 @@ export async function rollBack(
     ({ at, port }) =>
       `The front ${at} is closed, because this version has no port ${port}. \`run --front\` opens it again.`,
   );
-  return [diffText(name, differences(before.spec, spec)), ...closed].join("\n");
+  return [formatDiff(name, diffSpecs(before.spec, spec)), ...closed].join("\n");
 }

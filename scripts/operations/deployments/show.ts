@@ -3,21 +3,21 @@
 import { columns } from "../../lib/columns.ts";
 import type { NamesByWallet } from "../../lib/memberNames.ts";
 import { shellWord } from "../../lib/shellWord.ts";
-import { memberName, type Named } from "./memberName.ts";
+import { type MemberRef, memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
-import { isDone, type Replica, type Shown } from "./wait.ts";
+import { type DeploymentView, isDone, type Replica } from "./wait.ts";
 
-export function listText(all: readonly Shown[]): string {
-  if (all.length === 0) return "Nothing is to run.";
+export function formatDeploymentList(all: readonly DeploymentView[]): string {
+  if (all.length === 0) return "There are no deployments.";
   const rows = all.map((deployment) => {
     const { name, spec, waiting, urls } = deployment;
-    return [name, healthyOf(deployment), spec.image, waiting ?? urls.join(" ")];
+    return [name, formatHealth(deployment), spec.image, waiting ?? urls.join(" ")];
   });
   return columns([["name", "healthy", "image", ""], ...rows]).join("\n");
 }
 
-/** Replicas that an update has yet to replace do not show that the new ones are well. */
-function healthyOf({ spec, generation, replicas }: Shown): string {
+/** Old replicas are counted separately during an update: they do not show that the new ones are healthy. */
+function formatHealth({ spec, generation, replicas }: DeploymentView): string {
   const healthy = replicas.filter(({ state }) => state === "healthy");
   const old = healthy.filter((each) => each.generation !== generation).length;
   const done = replicas.filter(
@@ -36,19 +36,25 @@ function healthyOf({ spec, generation, replicas }: Shown): string {
   ].join(", ");
 }
 
-export function textOf(shown: Shown, names: NamesByWallet): string {
-  const { name, spec, waiting, replicas } = shown;
+export function formatDeployment(deployment: DeploymentView, names: NamesByWallet): string {
+  const { name, spec, waiting, replicas } = deployment;
   const rows = replicas.map((replica) => {
     const { id, restarts, urls, reason } = replica;
     const where = urls.map(({ url }) => url).join(" ");
-    return [id, memberName(replica, names), stateOf(replica, spec), `${restarts}`, reason ?? where];
+    return [
+      id,
+      memberName(replica, names),
+      formatReplicaState(replica, spec),
+      `${restarts}`,
+      reason ?? where,
+    ];
   });
   const head = ["replica", "member", "state", "restarts", ""];
   return [
     name,
-    `healthy: ${healthyOf(shown)}`,
-    `image: ${imageOf(shown)}`,
-    ...programOf(spec),
+    `healthy: ${formatHealth(deployment)}`,
+    `image: ${formatImage(deployment)}`,
+    ...formatCommand(spec),
     ...(spec.front ?? []).map(
       ({ at, port }) => `front: port ${at} of every member leads to port ${port}`,
     ),
@@ -61,43 +67,43 @@ export function textOf(shown: Shown, names: NamesByWallet): string {
   ].join("\n");
 }
 
-export function imageOf({ spec, image }: Pick<Shown, "spec" | "image">): string {
-  if (image === null) return `${spec.image}, which is looked for`;
+export function formatImage({ spec, image }: Pick<DeploymentView, "spec" | "image">): string {
+  if (image === null) return `${spec.image}, which is being resolved`;
   return image === spec.image ? image : `${spec.image}, which is ${image}`;
 }
 
 /** The command line, unless the image alone decides that. */
-function programOf({ entrypoint = [], command }: Shown["spec"]): readonly string[] {
+function formatCommand({ entrypoint = [], command }: DeploymentView["spec"]): readonly string[] {
   const words = [...entrypoint, ...command].map(shellWord).join(" ");
   if (entrypoint.length > 0) return [`runs: ${words}`];
   return command.length > 0 ? [`runs: the image's entrypoint, if it has one, with ${words}`] : [];
 }
 
-/** In the console's words. */
-export function stateOf(replica: Replica, spec: Shown["spec"]): string {
+/** Uses the same words as the console. */
+export function formatReplicaState(replica: Replica, spec: DeploymentView["spec"]): string {
   const { state, exitCode } = replica;
-  const shown = isDone(replica, spec) ? "done" : state;
-  return exitCode === null ? shown : `${shown}, exit code ${exitCode}`;
+  const label = isDone(replica, spec) ? "done" : state;
+  return exitCode === null ? label : `${label}, exit code ${exitCode}`;
 }
 
-export async function eventsOf(cluster: Cluster, name: string) {
+export async function showEvents(cluster: Cluster, name: string) {
   const { call } = cluster;
   const names = await cluster.names();
   const events = await call("GET /api/v1/deployments/:name/events", { params: { name } });
   const machines = await call("GET /api/v1/machines");
   const rows = events.map(({ atMs, replica, member, state, text }) => {
     const endpoint = machines.find((each) => each.member === member)?.endpoint ?? null;
-    const who = member === null ? "" : memberName({ member, endpoint }, names);
-    return [new Date(atMs).toISOString(), replica ?? "", who, state ?? "", text ?? ""];
+    const memberLabel = member === null ? "" : memberName({ member, endpoint }, names);
+    return [new Date(atMs).toISOString(), replica ?? "", memberLabel, state ?? "", text ?? ""];
   });
   return { document: { events }, text: columns(rows).join("\n") };
 }
 
 /** The replicas that would be started and stopped. */
-export function planText(
+export function formatPlacementPlan(
   plan: {
-    readonly start: readonly (Named & { readonly placement?: string })[];
-    readonly stop: readonly (Named & { readonly id: string })[];
+    readonly start: readonly (MemberRef & { readonly placement?: string })[];
+    readonly stop: readonly (MemberRef & { readonly id: string })[];
     readonly waiting: string | null;
   },
   names: NamesByWallet,

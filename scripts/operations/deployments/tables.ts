@@ -2,13 +2,13 @@
 import type { MemberStatus } from "../../../node/src/runtime/service.ts";
 import type { ReplicaUsage } from "../../../node/src/services/deployments/member/memberApi.ts";
 import { columns } from "../../lib/columns.ts";
-import { differences, diffLines } from "./diff.ts";
+import { diffSpecs, formatDiffLines } from "./diff.ts";
 import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
-import { imageOf, stateOf } from "./show.ts";
+import { formatImage, formatReplicaState } from "./show.ts";
 
-/** Every member of the contract, with its room and its containers. */
-export async function membersOf(cluster: Pick<Cluster, "call" | "text" | "names">) {
+/** Every member of the contract, with its free capacity and its containers. */
+export async function showMembers(cluster: Pick<Cluster, "call" | "text" | "names">) {
   const { call, text } = cluster;
   const [names, listed, machines, deployments] = await Promise.all([
     cluster.names(),
@@ -20,7 +20,11 @@ export async function membersOf(cluster: Pick<Cluster, "call" | "text" | "names"
     const containers = deployments.flatMap(({ name, spec, replicas }) =>
       replicas
         .filter((replica) => replica.member === member)
-        .map((replica) => ({ deployment: name, id: replica.id, state: stateOf(replica, spec) })),
+        .map((replica) => ({
+          deployment: name,
+          id: replica.id,
+          state: formatReplicaState(replica, spec),
+        })),
     );
     const machine = machines.find((each) => each.member === member) ?? null;
     return {
@@ -38,7 +42,7 @@ export async function membersOf(cluster: Pick<Cluster, "call" | "text" | "names"
     memberName(each, names),
     each.role ?? "unknown",
     each.attestation,
-    roomOf(each.machine),
+    formatFreeCapacity(each.machine),
     each.containers.map(({ deployment, id, state }) => `${deployment} ${id}: ${state}`).join("; "),
   ]);
   const head = ["member", "role", "attestation", "free", "containers"];
@@ -57,8 +61,11 @@ type Machine = {
   readonly lost: boolean;
 };
 
-/** @param machine null if the member has never reported: without an engine it does only once something is to run */
-function roomOf(machine: Machine | null): string {
+/**
+ * @param machine null if the member has never reported. A member without an engine reports only once a deployment
+ * exists.
+ */
+function formatFreeCapacity(machine: Machine | null): string {
   if (machine === null) return "it has reported no container engine";
   const { capacity, used, reason, sealed, lost } = machine;
   if (lost) return "it is out of touch";
@@ -68,32 +75,32 @@ function roomOf(machine: Machine | null): string {
   return `${free("cpu")} CPUs, ${free("memoryMb")} MB`;
 }
 
-/** Below each version stand the settings in which it differs from the one before it. */
-export async function versionsOf({ call }: Pick<Cluster, "call">, name: string) {
+/** Each version is followed by the settings in which it differs from the previous one. */
+export async function showVersions({ call }: Pick<Cluster, "call">, name: string) {
   const listed = await call("GET /api/v1/deployments/:name/versions", { params: { name } });
   const versions = listed.map((version, at) => {
     const before = listed[at + 1];
     // A rollback leaves the number of replicas as it is.
-    const changes = before && differences(before.spec, version.spec);
+    const changes = before && diffSpecs(before.spec, version.spec);
     return { ...version, changes: changes?.filter(({ field }) => field !== "replicas") ?? null };
   });
   const rows = versions.map(({ number, current, changedMs, by, spec, image }) => [
     current ? `${number}, runs now` : `${number}`,
     changedMs === null ? "" : new Date(changedMs).toISOString(),
     by ?? "",
-    imageOf({ spec, image }),
+    formatImage({ spec, image }),
   ]);
   const [head, ...lines] = columns([["version", "asked for", "by", "image"], ...rows]);
   const entries = versions.flatMap(({ changes }, at) => [
     lines[at],
-    ...diffLines(changes ?? []).map((line) => `  ${line}`),
+    ...formatDiffLines(changes ?? []).map((line) => `  ${line}`),
   ]);
   const table = [head, ...entries].join("\n");
   const text = rows.length === 0 ? `No version of ${name} was healthy yet.` : table;
   return { document: { versions }, text };
 }
 
-export async function volumesOf(cluster: Cluster) {
+export async function showVolumes(cluster: Cluster) {
   const names = await cluster.names();
   const volumes = await cluster.call("GET /api/v1/volumes");
   const rows = volumes.map((volume) => {
@@ -105,7 +112,7 @@ export async function volumesOf(cluster: Cluster) {
   return { document: { volumes }, text: rows.length === 0 ? "There are no volumes." : table };
 }
 
-export async function statsOf(cluster: Cluster, name: string) {
+export async function showStats(cluster: Cluster, name: string) {
   const names = await cluster.names();
   const path = `/api/v1/deployments/${encodeURIComponent(name)}/usage`;
   const replicas = JSON.parse(await cluster.text(path)) as readonly ReplicaUsage[];

@@ -1,19 +1,19 @@
-/** The wanted deployment, from the command line, a file, or both. */
+/** Builds the requested deployment from the command line, a file, or both. */
 
 import { buffer } from "node:stream/consumers";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { z } from "zod";
-import { nameFor } from "../../../node/src/services/deployments/views.ts";
+import { deriveDeploymentName } from "../../../node/src/services/deployments/views.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
-import { TextError, textOf } from "../../../node/src/textFile.ts";
+import { decodeText, TextError } from "../../../node/src/textFile.ts";
 import { cores, variable, wholeNumber } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { shellWords } from "../../lib/shellWord.ts";
-import { deploymentsIn, type SpecInput } from "./composeFile.ts";
+import { parseComposeProject, type SpecInput } from "./composeFile.ts";
 
-export type Wanted = {
+export type DeploymentRequest = {
   readonly name: string;
   readonly settings: SpecInput;
   /** Still to be sealed, like the next field. */
@@ -27,7 +27,7 @@ export type Wanted = {
 };
 type Login = { readonly username: string; readonly password: string };
 
-export type Given = {
+export type SpecOptions = {
   readonly file?: string;
   readonly name?: string;
   readonly replicas?: number;
@@ -57,8 +57,8 @@ export type Port = { readonly port: number; readonly published: number | null };
 
 const restarts = ["always", "on-failure", "never"];
 
-export function withSpec(command: Command): Command {
-  const listed = (text: string, before: readonly string[] = []) => [...before, text];
+export function addSpecOptions(command: Command): Command {
+  const collect = (text: string, before: readonly string[] = []) => [...before, text];
   return command
     .argument("[image]", "name@sha256:…; a tag is resolved once; sha256:… is one that members have")
     .option(
@@ -67,9 +67,9 @@ export function withSpec(command: Command): Command {
     )
     .option(
       "--name <name>",
-      "what it is called (default: after its image); picks one service of a Compose project",
+      "the deployment's name (default: derived from its image); picks one service of a Compose project",
     )
-    .option("--replicas <count>", "how many of them", (text) => wholeNumber(text, 0, 100))
+    .option("--replicas <count>", "number of replicas", (text) => wholeNumber(text, 0, 100))
     .option("--port <port>", "such as 8000, or 8080:8000 for 8080 at each member; repeatable", port)
     .option(
       "--front <at:port>",
@@ -79,42 +79,56 @@ export function withSpec(command: Command): Command {
     .option(
       "--uses <name>",
       "a deployment whose front it reaches as NAME.cluster; repeatable",
-      listed,
+      collect,
     )
-    .option("--env <name=value>", "a variable; a name alone: as it is set here; repeatable", vars)
-    .option("--secret <name=value>", "likewise, and nobody but members can read it", vars)
+    .option(
+      "--env <name=value>",
+      "a variable; a name alone copies its local value; repeatable",
+      vars,
+    )
+    .option("--secret <name=value>", "like --env, but only members can read it", vars)
     .option(
       "--health <check>",
       "http:8000/path, http://HOST:8000/path to send that host's name, tcp:8000, or exec:COMMAND with quotes as in a shell",
       health,
     )
-    .option("--cpu <cores>", "each may use so much", cores)
-    .option("--memory <megabytes>", "and so much", (text) => wholeNumber(text, 6, 999_999))
-    .option("--egress", "may open connections to the world")
-    .option("--writable <folder>", "that it may write to, in memory; repeatable", listed)
-    .option("--executable <folder>", "likewise, and it may run what is there; repeatable", listed)
+    .option("--cpu <cores>", "CPU limit of each replica", cores)
+    .option("--memory <megabytes>", "memory limit of each replica", (text) =>
+      wholeNumber(text, 6, 999_999),
+    )
+    .option("--egress", "allow outbound connections")
+    .option("--writable <folder>", "a writable folder, in memory; repeatable", collect)
+    .option(
+      "--executable <folder>",
+      "like --writable, and its files may be executed; repeatable",
+      collect,
+    )
     .option(
       "--volume <name:folder>",
-      "on its member's disk, which it can fill: data:/var/lib/db; repeatable",
+      "a folder on the member's disk, without a size limit: data:/var/lib/db; repeatable",
       volume,
     )
     .option("--stop-grace <seconds>", "from SIGTERM to SIGKILL (default: 10)", (text) =>
       wholeNumber(text, 0, 600),
     )
-    .option("--capability <name>", "such as SETUID; repeatable", listed)
-    .option("--entrypoint <program>", "in place of the image's entrypoint; repeatable", listed)
+    .option("--capability <name>", "such as SETUID; repeatable", collect)
+    .option("--entrypoint <program>", "in place of the image's entrypoint; repeatable", collect)
     .option(
       "--command <text>",
       "an argument for the entrypoint, in place of the image's; repeatable",
-      listed,
+      collect,
     )
-    .option("--at-most-once", "never two at a time, whatever fails")
+    .option("--at-most-once", "never run two copies at once, even during failures")
     .addOption(
       new Option("--restart <when>", "always, on-failure, or never: a task that runs once").choices(
         restarts,
       ),
     )
-    .option("--registry-auth <name>", "a variable set here: USER:PASSWORD at its registry", login);
+    .option(
+      "--registry-auth <name>",
+      "name of a local variable with the registry's USER:PASSWORD",
+      login,
+    );
 }
 
 const vars = (text: string, before: Env = {}): Env => variable(text, before);
@@ -125,23 +139,23 @@ const vars = (text: string, before: Env = {}): Env => variable(text, before);
  * @returns one deployment, or one for each service of a Compose project
  * @throws UsageError without an image
  */
-export async function wantedOf(
+export async function parseDeploymentRequests(
   image: string | undefined,
-  given: Given,
-): Promise<readonly Wanted[]> {
-  const { file, name } = given;
-  const content = file === undefined ? {} : await specIn(file);
-  if (!("services" in content)) return [withOptions(content, image, given)];
-  const all = deploymentsIn(content);
+  options: SpecOptions,
+): Promise<readonly DeploymentRequest[]> {
+  const { file, name } = options;
+  const content = file === undefined ? {} : await readSpecFile(file);
+  if (!("services" in content)) return [withOptions(content, image, options)];
+  const all = parseComposeProject(content);
   const chosen = all.filter((service) => service.name === (name ?? service.name));
   // A secret, a login or a port in front is not meant for every service.
-  const isForOne = (image ?? given.secret ?? given.registryAuth ?? given.front) !== undefined;
+  const isForOne = (image ?? options.secret ?? options.registryAuth ?? options.front) !== undefined;
   if (chosen.length === 0 || (isForOne && chosen.length > 1)) {
     const names = all.map((service) => service.name).join(", ");
     throw new UsageError(`expected --name with one of the file's services: ${names}`);
   }
   return chosen.map((service) => ({
-    ...withOptions(service, image, given),
+    ...withOptions(service, image, options),
     isWhole: true,
     neighbours: all.flatMap((other) => (other === service ? [] : other.name)),
   }));
@@ -150,9 +164,9 @@ export async function wantedOf(
 function withOptions(
   before: z.output<typeof anySpec>,
   image: string | undefined,
-  given: Given,
-): Wanted {
-  const { name, secret = {}, cpu, memory, port, capability, ...rest } = given;
+  options: SpecOptions,
+): DeploymentRequest {
+  const { name, secret = {}, cpu, memory, port, capability, ...rest } = options;
   const { replicas, env, health, egress, writable, command, registryAuth } = rest;
   const { atMostOnce, restart, entrypoint, executable, volume: volumes, stopGrace } = rest;
   const stopGraceMs = stopGrace === undefined ? undefined : stopGrace * 1_000;
@@ -160,14 +174,22 @@ function withOptions(
     ...before,
     ...withoutUndefined({ image, name, replicas, env, health, egress, writable, command }),
     ...withoutUndefined({ ports: port, capabilities: capability, entrypoint, executable, volumes }),
-    ...withoutUndefined({ front: given.front, uses: given.uses }),
+    ...withoutUndefined({ front: options.front, uses: options.uses }),
     ...group("resources", before.resources, withoutUndefined({ cpu, memoryMb: memory })),
     ...group("policy", before.policy, withoutUndefined({ atMostOnce, restart, stopGraceMs })),
   };
   const chosen = image ?? before.image;
   if (chosen === undefined) throw new UsageError("expected an image, or --file with one");
-  const { name: called = nameFor(chosen), ...fields } = { ...flags, image: chosen };
-  return { name: called, settings: fields as SpecInput, secrets: secret, login: registryAuth };
+  const { name: deploymentName = deriveDeploymentName(chosen), ...fields } = {
+    ...flags,
+    image: chosen,
+  };
+  return {
+    name: deploymentName,
+    settings: fields as SpecInput,
+    secrets: secret,
+    login: registryAuth,
+  };
 }
 
 const withoutUndefined = (fields: object): object =>
@@ -186,8 +208,8 @@ const anySpec = z.looseObject({
   policy: inner,
 });
 
-async function specIn(file: string): Promise<z.output<typeof anySpec>> {
-  const text = file === "-" ? await standardInput() : readGivenText(file, "--file");
+async function readSpecFile(file: string): Promise<z.output<typeof anySpec>> {
+  const text = file === "-" ? await readStandardInput() : readGivenText(file, "--file");
   const read = readJson(text, anySpec);
   if (read.ok) return read.value;
   const advice = /^services:/m.test(text)
@@ -196,10 +218,10 @@ async function specIn(file: string): Promise<z.output<typeof anySpec>> {
   throw new UsageError(`--file ${file}: ${read.problem}${advice}`);
 }
 
-async function standardInput(): Promise<string> {
+async function readStandardInput(): Promise<string> {
   if (process.stdin.isTTY) throw new UsageError("--file -: expected JSON through a pipe");
   try {
-    return textOf(await buffer(process.stdin));
+    return decodeText(await buffer(process.stdin));
   } catch (error) {
     throw error instanceof TextError ? new UsageError(`--file -: ${error.message}`) : error;
   }
@@ -232,11 +254,11 @@ function health(text: string): object {
     /^(?:http:(?:\/\/([^/:]+):)?(\d+)(\/.*)?|tcp:(\d+)|exec:(.+))$/s.exec(text) ?? [];
   if (http !== undefined) return { kind: "http", port: Number(http), path, ...(host && { host }) };
   if (tcp !== undefined) return { kind: "tcp", port: Number(tcp) };
-  if (command !== undefined) return { kind: "exec", command: commandOf(command) };
+  if (command !== undefined) return { kind: "exec", command: parseCommand(command) };
   throw new InvalidArgumentError("Expected such as http:8000/path, tcp:8000 or exec:COMMAND.");
 }
 
-function commandOf(text: string): readonly string[] {
+function parseCommand(text: string): readonly string[] {
   const words = shellWords(text);
   if (words !== null) return words;
   throw new InvalidArgumentError(

@@ -4,7 +4,7 @@ import { answerAs, type Endpoint, hexNumber } from "../../../node/src/chain/endp
 import type { Block } from "../../../node/src/runtime/ports.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { patient } from "../../lib/patientEndpoint.ts";
-import { type Diagnosis, doubtful, ill, well } from "./diagnosis.ts";
+import { type Diagnosis, doubtful, failure, well } from "./diagnosis.ts";
 
 /** Calls that a node may make within a second or two, when it loses its leader. */
 const burst = 20;
@@ -20,28 +20,31 @@ type EndpointView = {
   readonly newest: Block;
 };
 
-/** @param quorum how many must agree @param patienceMs how long a rate limit is waited out */
-export async function lookAtChain(
+/**
+ * @param quorum how many must agree
+ * @param rateLimitWaitMs how long to wait for a rate limit to pass
+ */
+export async function checkChain(
   endpoints: readonly Endpoint[],
   quorum: number,
-  patienceMs: number,
+  rateLimitWaitMs: number,
 ): Promise<readonly Diagnosis[]> {
-  const looks = await Promise.all(endpoints.map((one) => lookAtEndpoint(one, patienceMs)));
-  const seen = looks.flatMap(({ seen: one }) => (one === null ? [] : [one]));
-  const [diagnosis, agreeing] = await agreement(seen, quorum);
+  const results = await Promise.all(endpoints.map((one) => checkEndpoint(one, rateLimitWaitMs)));
+  const seen = results.flatMap(({ seen: one }) => (one === null ? [] : [one]));
+  const [diagnosis, agreeing] = await checkAgreement(seen, quorum);
   const newest = agreeing.map((one) => one.newest.timestampMs);
   return [
-    ...looks.map((look) => look.diagnosis),
+    ...results.map((result) => result.diagnosis),
     diagnosis,
-    ...(newest.length === 0 ? [] : [clock(Math.max(...newest))]),
+    ...(newest.length === 0 ? [] : [checkClock(Math.max(...newest))]),
   ];
 }
 
-async function lookAtEndpoint(
+async function checkEndpoint(
   bare: Endpoint,
-  patienceMs: number,
+  rateLimitWaitMs: number,
 ): Promise<{ readonly seen: EndpointView | null; readonly diagnosis: Diagnosis }> {
-  const endpoint = patient(bare, patienceMs);
+  const endpoint = patient(bare, rateLimitWaitMs);
   const { name } = endpoint;
   try {
     const startedMs = performance.now();
@@ -49,29 +52,29 @@ async function lookAtEndpoint(
     const ms = Math.round(performance.now() - startedMs);
     const newest = await readNewestBlock(endpoint);
     const seen = { endpoint, chainId, newest };
-    const refused = await refusedOf(bare);
+    const refused = await checkRateLimit(bare);
     const found = `chain ${BigInt(chainId)}, block ${newest.number}, ${ms} ms`;
     if (refused !== null) {
       const remedy = "take a plan with a higher rate, or another endpoint";
       return { seen, diagnosis: doubtful(name, `${found}, ${refused}`, remedy) };
     }
-    const past = (await knowsOldState(endpoint, newest.number))
+    const past = (await hasOldState(endpoint, newest.number))
       ? "keeps old states"
       : "keeps recent states, which is enough";
     return { seen, diagnosis: well(name, `${found}, ${past}`) };
   } catch (error) {
     const remedy = "check its URL and key, or replace it in RPC_URLS";
-    return { seen: null, diagnosis: ill(name, reasonOf(error), remedy) };
+    return { seen: null, diagnosis: failure(name, reasonOf(error), remedy) };
   }
 }
 
-async function refusedOf(endpoint: Endpoint): Promise<string | null> {
+async function checkRateLimit(endpoint: Endpoint): Promise<string | null> {
   const calls = Array.from({ length: burst }, () => endpoint.call("eth_blockNumber", []));
   const failed = (await Promise.allSettled(calls)).filter(({ status }) => status === "rejected");
   return failed.length === 0 ? null : `refused ${failed.length} of ${burst} calls at once`;
 }
 
-async function knowsOldState(endpoint: Endpoint, newest: bigint): Promise<boolean> {
+async function hasOldState(endpoint: Endpoint, newest: bigint): Promise<boolean> {
   const old = newest > oldBlocks ? newest - oldBlocks : 0n;
   const nobody = `0x${"00".repeat(20)}`;
   const call = endpoint.call("eth_getBalance", [nobody, `0x${old.toString(16)}`]);
@@ -82,7 +85,7 @@ async function knowsOldState(endpoint: Endpoint, newest: bigint): Promise<boolea
 }
 
 /** Compares the newest block that all of them have. */
-async function agreement(
+async function checkAgreement(
   seen: readonly EndpointView[],
   quorum: number,
 ): Promise<readonly [Diagnosis, readonly EndpointView[]]> {
@@ -102,7 +105,7 @@ async function agreement(
   if (most.length < quorum) {
     const remedy =
       "fix or replace the others: nodes follow no change of leader or members until then";
-    return [ill(check, found, remedy), most];
+    return [failure(check, found, remedy), most];
   }
   if (most.length < seen.length || apart > lagMax) {
     const lag = `, ${apart} blocks apart`;
@@ -111,10 +114,10 @@ async function agreement(
   return [well(check, found), most];
 }
 
-function clock(newestMs: number): Diagnosis {
+function checkClock(newestMs: number): Diagnosis {
   const aheadMs = newestMs - Date.now();
   const seconds = Math.abs(Math.round(aheadMs / 1_000));
   if (aheadMs <= clockMsMax) return well("clock", `the newest block is ${seconds} s old`);
   const found = `it is ${seconds} s behind the newest block`;
-  return ill("clock", found, "set this machine's clock by NTP; a CVM's follows secure_time");
+  return failure("clock", found, "set this machine's clock by NTP; a CVM's follows secure_time");
 }

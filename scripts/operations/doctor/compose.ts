@@ -3,9 +3,9 @@
 import { nodeName } from "../../target/addresses.ts";
 import type { ComposeCluster } from "../../target/cluster.ts";
 import { labels, type Parts, partsOf } from "../../target/docker/parts.ts";
-import { type Diagnosis, ill, orIll, well } from "./diagnosis.ts";
+import { catchAsFailure, type Diagnosis, failure, well } from "./diagnosis.ts";
 import { checkLocalContract } from "./local.ts";
-import { lookAtClients } from "./members.ts";
+import { checkClientEndpoint } from "./members.ts";
 
 export async function checkCompose(
   { project, openChain, readContract }: ComposeCluster,
@@ -17,11 +17,11 @@ export async function checkCompose(
     checkLocalContract(openChain(timeoutMs), address),
   );
   const checks = [
-    orIll(contract, "contract", seeLogs("chain set-up")),
+    catchAsFailure(contract, "contract", seeLogs("chain set-up")),
     ...parts.nodes.map(({ number, environment }) => {
       const name = nodeName(number);
       const member = { endpoint: environment.get("ENDPOINT") ?? "" };
-      return lookAtClients({ name, member }, timeoutMs, seeLogs(name));
+      return checkClientEndpoint({ name, member }, timeoutMs, seeLogs(name));
     }),
   ];
   return [checkContainers(project, parts), ...(await Promise.all(checks)).flat()];
@@ -36,5 +36,5 @@ function checkContainers(project: string, { chain, simulator, nodes }: Parts): D
     return well("local cluster", running);
   }
   const remedy = "run `dstack-cluster fault heal`, or `docker compose up --wait`";
-  return ill("local cluster", `not running: ${down.join(", ")}`, remedy);
+  return failure("local cluster", `not running: ${down.join(", ")}`, remedy);
 }

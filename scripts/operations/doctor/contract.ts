@@ -3,11 +3,11 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
 import { kmsReader } from "../deploy/kms.ts";
 import { type Membership, readMembership } from "../deploy/membership.ts";
-import { type Diagnosis, ill, well } from "./diagnosis.ts";
+import { type Diagnosis, failure, well } from "./diagnosis.ts";
 
-export const again = "`dstack-cluster deploy` fixes it";
+export const deployRemedy = "`dstack-cluster deploy` fixes it";
 
-export async function lookAtContract(
+export async function checkContract(
   rpc: Endpoint,
   contract: Address,
   composeHash: Bytes32 | null,
@@ -22,46 +22,50 @@ export async function lookAtContract(
     wallets: Object.values(members).filter((wallet) => wallet !== null),
   });
   const { mandate, appId, owner } = membership;
-  const begun = mandate === 0 ? "the cluster has not begun" : `mandate ${mandate}`;
+  const progress = mandate === 0 ? "the cluster has not begun" : `mandate ${mandate}`;
   return [
     appId === contract
-      ? well("contract", `${contract}, ${begun}, owner ${owner}`)
-      : ill(
+      ? well("contract", `${contract}, ${progress}, owner ${owner}`)
+      : failure(
           "contract",
           `it takes keys of the app ${appId}`,
           "expected its own: its owner sets it before the cluster begins",
         ),
-    ...(composeHash === null ? [] : [composeHashOf(composeHash, membership)]),
-    ...(deployment === null ? [] : [devicesOf(listed, membership)]),
-    ...(kms === null ? [] : await lookAtKms(rpc, { kms, contract, osImages, membership })),
+    ...(composeHash === null ? [] : [checkComposeHash(composeHash, membership)]),
+    ...(deployment === null ? [] : [checkDevices(listed, membership)]),
+    ...(kms === null ? [] : await checkKms(rpc, { kms, contract, osImages, membership })),
   ];
 }
 
-function composeHashOf(hash: Bytes32, { composeHashes }: Membership): Diagnosis {
+function checkComposeHash(hash: Bytes32, { composeHashes }: Membership): Diagnosis {
   return composeHashes.includes(hash)
     ? well("compose hash", `${hash} is allowed`)
-    : ill("compose hash", `${hash} is not allowed: its nodes get no keys`, again);
+    : failure("compose hash", `${hash} is not allowed: its nodes get no keys`, deployRemedy);
 }
 
-function devicesOf(wanted: readonly Bytes32[], membership: Membership): Diagnosis {
+function checkDevices(wanted: readonly Bytes32[], membership: Membership): Diagnosis {
   const { allowAnyDevice, devices } = membership;
   if (allowAnyDevice) return well("devices", "any may run it");
   const lacking = wanted.length - devices.length;
   if (lacking === 0 && devices.length > 0) return well("devices", `${devices.length} allowed`);
   const found = devices.length === 0 ? "none is allowed" : `${lacking} are not allowed`;
-  return ill("devices", found, "`dstack-cluster deploy` with --device or --any-device fixes it");
+  return failure(
+    "devices",
+    found,
+    "`dstack-cluster deploy` with --device or --any-device fixes it",
+  );
 }
 
-type KmsQuestions = {
+type KmsCheckOptions = {
   readonly kms: Address;
   readonly contract: Address;
   readonly osImages: readonly Bytes32[];
   readonly membership: Membership;
 };
 
-async function lookAtKms(
+async function checkKms(
   rpc: Endpoint,
-  { kms, contract, osImages, membership }: KmsQuestions,
+  { kms, contract, osImages, membership }: KmsCheckOptions,
 ): Promise<readonly Diagnosis[]> {
   const reader = kmsReader(rpc, kms);
   const [root, isRegistered] = await Promise.all([reader.root(), reader.isRegistered(contract)]);
@@ -70,16 +74,16 @@ async function lookAtKms(
   return [
     isRegistered
       ? well("KMS registration", `${kms} knows the app`)
-      : ill("KMS registration", `${kms} does not know the app: it gives no keys`, again),
+      : failure("KMS registration", `${kms} does not know the app: it gives no keys`, deployRemedy),
     root === membership.kmsRoot
       ? well("KMS root", root)
-      : ill(
+      : failure(
           "KMS root",
           `the contract takes keys of ${membership.kmsRoot}, the KMS has ${root}`,
-          again,
+          deployRemedy,
         ),
     ...refused.map((hash) =>
-      ill("OS image", `the KMS lets nobody boot on ${hash}`, "take an image that it allows"),
+      failure("OS image", `the KMS lets nobody boot on ${hash}`, "take an image that it allows"),
     ),
   ];
 }

@@ -1,16 +1,16 @@
 /** Checks the PostgreSQL database in which members keep a mirror of events and jobs. It changes nothing there. */
 import { schema } from "../../../node/src/services/mirror/layout.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { type Diagnosis, doubtful, ill, well } from "./diagnosis.ts";
+import { type Diagnosis, doubtful, failure, well } from "./diagnosis.ts";
 
 export type DatabaseOptions = {
   readonly timeoutMs: number;
-  /** Whether this machine has the nodes' network. Elsewhere a database may rightly be out of reach. */
+  /** Whether this machine is on the nodes' network. From elsewhere, the database may be unreachable by design. */
   readonly isBesideNodes: boolean;
 };
 
 const check = "database";
-const question = `SELECT
+const privilegesQuery = `SELECT
   current_setting('transaction_read_only') = 'on' AS "isReadOnly",
   has_database_privilege(current_database(), 'CREATE') AS "mayCreate",
   (SELECT has_table_privilege(c.oid, 'INSERT') AND has_schema_privilege(n.oid, 'USAGE')
@@ -18,7 +18,7 @@ const question = `SELECT
      WHERE n.nspname = '${schema}' AND c.relname = 'mirror') AS "mayWrite"`;
 
 /** @param url includes the password, so only its host appears in messages */
-export async function lookAtDatabase(
+export async function checkDatabase(
   url: string,
   { timeoutMs, isBesideNodes }: DatabaseOptions,
 ): Promise<readonly Diagnosis[]> {
@@ -30,23 +30,24 @@ export async function lookAtDatabase(
   });
   // The query fails with the same error.
   client.on("error", () => undefined);
-  const place = `${client.host}:${client.port}`;
+  const hostAndPort = `${client.host}:${client.port}`;
   try {
     await client.connect();
-    const [{ isReadOnly, mayCreate, mayWrite }] = (await client.query(question)).rows;
+    const [{ isReadOnly, mayCreate, mayWrite }] = (await client.query(privilegesQuery)).rows;
     if (isReadOnly)
-      return [ill(check, `${place} is read-only`, "name the primary in DATABASE_URL")];
+      return [failure(check, `${hostAndPort} is read-only`, "name the primary in DATABASE_URL")];
     if (!(mayWrite ?? mayCreate)) {
       const remedy = `grant it CREATE on the database, and the tables of the schema ${schema}`;
-      return [ill(check, `${client.user} may not write the mirror at ${place}`, remedy)];
+      return [failure(check, `${client.user} may not write the mirror at ${hostAndPort}`, remedy)];
     }
-    if (mayWrite === null) return [well(check, `${place} takes the mirror, and has none yet`)];
+    if (mayWrite === null)
+      return [well(check, `${hostAndPort} takes the mirror, and has none yet`)];
     const [row] = (await client.query(`SELECT revision FROM ${schema}.mirror`)).rows;
-    return [well(check, `${place} has the mirror up to revision ${row?.revision ?? 0}`)];
+    return [well(check, `${hostAndPort} has the mirror up to revision ${row?.revision ?? 0}`)];
   } catch (error) {
-    const found = `${place}: ${reasonOf(error)}`;
+    const found = `${hostAndPort}: ${reasonOf(error)}`;
     if (error instanceof DatabaseError || isBesideNodes) {
-      return [ill(check, found, "check DATABASE_URL and DATABASE_PASSWORD")];
+      return [failure(check, found, "check DATABASE_URL and DATABASE_PASSWORD")];
     }
     return [doubtful(check, found, "that is fine if only the members can reach it")];
   } finally {

@@ -1,4 +1,4 @@
-/** The result of one check, in one line: the state, and the remedy if it is not well. */
+/** The result of one check, in one line: what was found, and the remedy unless it passed. */
 import { columns } from "../../lib/columns.ts";
 import { reasonOf } from "../../lib/failure.ts";
 
@@ -16,22 +16,22 @@ export const doubtful = (check: string, found: string, remedy: string): Diagnosi
   return { check, result: "doubtful", found, remedy };
 };
 
-export const ill = (check: string, found: string, remedy: string): Diagnosis => {
+export const failure = (check: string, found: string, remedy: string): Diagnosis => {
   return { check, result: "ill", found, remedy };
 };
 
 /** Turns the failure of a check into a diagnosis. */
-export async function orIll(
-  look: Promise<readonly Diagnosis[]>,
+export async function catchAsFailure(
+  diagnoses: Promise<readonly Diagnosis[]>,
   check: string,
   remedy: string,
 ): Promise<readonly Diagnosis[]> {
-  return look.catch((error: unknown) => [ill(check, reasonOf(error), remedy)]);
+  return diagnoses.catch((error: unknown) => [failure(check, reasonOf(error), remedy)]);
 }
 
 const resultLabels = { well: "ok", doubtful: "warning", ill: "FAIL" } as const;
 
-export function diagnosesText(diagnoses: readonly Diagnosis[]): string {
+export function formatDiagnoses(diagnoses: readonly Diagnosis[]): string {
   const rows = diagnoses.map(({ check, result, found, remedy }) => {
     return [resultLabels[result], check, remedy === undefined ? found : `${found}; ${remedy}`];
   });

@@ -6,7 +6,7 @@ import { type Diagnosis, doubtful, well } from "./diagnosis.ts";
 
 const check = "finality";
 
-export async function lookAtFinality(rpc: Endpoint, app: App): Promise<readonly Diagnosis[]> {
+export async function checkFinality(rpc: Endpoint, app: App): Promise<readonly Diagnosis[]> {
   try {
     const { state, lagSeconds } = await readFinality(rpc, app);
     const lag = formatTimeLeft(lagSeconds);

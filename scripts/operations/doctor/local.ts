@@ -7,11 +7,11 @@ import type { Layout } from "../../target/layout.ts";
 import type { ClusterRecord } from "../../target/record.ts";
 import { recordOfRunning } from "../../target/runningCluster.ts";
 import { openContract } from "../verify/contract.ts";
-import { type Diagnosis, ill, orIll, well } from "./diagnosis.ts";
-import { lookAtEngine } from "./machine.ts";
-import { lookAtClients } from "./members.ts";
+import { catchAsFailure, type Diagnosis, failure, well } from "./diagnosis.ts";
+import { checkEngine } from "./machine.ts";
+import { checkClientEndpoint } from "./members.ts";
 
-export async function lookAtLocal(
+export async function checkLocalCluster(
   layout: Layout,
   timeoutMs: number,
 ): Promise<readonly Diagnosis[]> {
@@ -19,22 +19,28 @@ export async function lookAtLocal(
   try {
     record = recordOfRunning(layout);
   } catch (error) {
-    return [ill("local cluster", reasonOf(error), `its logs are in ${layout.logDir}`)];
+    return [failure("local cluster", reasonOf(error), `its logs are in ${layout.logDir}`)];
   }
   const { basePort, deployment, dockerSocket, nodes } = record;
   const rpc = rpcEndpoint(rpcUrlOf(basePort), 0, timeoutMs);
   const contract = deployment?.contract.toLowerCase();
-  const looks = [
+  const checks = [
     contract === undefined
-      ? [ill("contract", "it is not deployed yet", "look again once the cluster has started")]
-      : orIll(checkLocalContract(rpc, contract), "contract", `see ${layout.log("chain")}`),
+      ? [
+          failure(
+            "contract",
+            "it is not deployed yet",
+            "run `doctor` again once the cluster has started",
+          ),
+        ]
+      : catchAsFailure(checkLocalContract(rpc, contract), "contract", `see ${layout.log("chain")}`),
     ...nodes.map(({ number }) => {
       const node = { name: nodeName(number), member: { endpoint: nodeUrl(record, number) } };
-      return lookAtClients(node, timeoutMs, `see ${layout.log(node.name)}`);
+      return checkClientEndpoint(node, timeoutMs, `see ${layout.log(node.name)}`);
     }),
-    dockerSocket === undefined ? [] : lookAtEngine(dockerSocket),
+    dockerSocket === undefined ? [] : checkEngine(dockerSocket),
   ];
-  return [lookAtProcesses(record, layout), ...(await Promise.all(looks)).flat()];
+  return [checkProcesses(record, layout), ...(await Promise.all(checks)).flat()];
 }
 
 export async function checkLocalContract(
@@ -46,7 +52,7 @@ export async function checkLocalContract(
 }
 
 /** The record forgets a process that has ended, so the names follow from what a cluster needs. */
-export function lookAtProcesses(
+export function checkProcesses(
   { nodes, processes }: Pick<ClusterRecord, "nodes" | "processes">,
   { dataDir }: Pick<Layout, "dataDir">,
 ): Diagnosis {
@@ -55,8 +61,8 @@ export function lookAtProcesses(
   const ended = needed.filter((name) => !running.includes(name));
   if (ended.length === 0)
     return well("local cluster", `${running.length} processes run on ${dataDir}`);
-  return ill("local cluster", `ended: ${ended.join(", ")}`, healing);
+  return failure("local cluster", `ended: ${ended.join(", ")}`, restartRemedy);
 }
 
-const healing =
+const restartRemedy =
   "`dstack-cluster fault heal` starts what `fault` has ended; `stop` and `start` all else";

@@ -5,9 +5,9 @@ import { guestAgent } from "../../../node/src/tee/own/agent.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { get } from "../../target/request.ts";
 import type { Address } from "../deploy/deployment.ts";
-import { type Diagnosis, doubtful, ill, well } from "./diagnosis.ts";
+import { type Diagnosis, doubtful, failure, well } from "./diagnosis.ts";
 
-export async function lookAtPccs(
+export async function checkPccs(
   { pccsUrl: url, pccsCertificate }: Pick<Config, "pccsUrl" | "pccsCertificate">,
   timeoutMs: number,
 ): Promise<readonly Diagnosis[]> {
@@ -16,15 +16,16 @@ export async function lookAtPccs(
   if (peer !== null && !peer.isVouchedFor && pccsCertificate === null) {
     const certificate = peer.certificate.raw.toString("base64");
     const remedy = `if the service is your own, set PCCS_CERTIFICATE to ${certificate}`;
-    return [ill("PCCS", `no public authority vouches for the certificate of ${url}`, remedy)];
+    return [failure("PCCS", `no public authority vouches for the certificate of ${url}`, remedy)];
   }
   if (status === 200) return [well("PCCS", `${url} serves collateral`)];
-  const remedy = "name another in PCCS_URL; what nodes have counts on for COLLATERAL_GRACE_MS";
+  const remedy =
+    "name another in PCCS_URL; nodes keep using their collateral for COLLATERAL_GRACE_MS";
   return [doubtful("PCCS", `${url} answers ${status}`, remedy)];
 }
 
-/** Asks the engine as a node does before it runs deployments. Nothing is created. */
-export async function lookAtEngine(socket: string): Promise<readonly Diagnosis[]> {
+/** Queries the engine as a node does before it runs deployments. Nothing is created. */
+export async function checkEngine(socket: string): Promise<readonly Diagnosis[]> {
   const check = "container engine";
   try {
     const { capacity } = await findWorkloadHost(socket, {
@@ -34,11 +35,11 @@ export async function lookAtEngine(socket: string): Promise<readonly Diagnosis[]
     return [well(check, `${socket} offers ${capacity.cpu} processors and ${capacity.memoryMb} MB`)];
   } catch (error) {
     const remedy = "expected Docker at DOCKER_SOCKET, and a user who may open that socket";
-    return [ill(check, reasonOf(error), remedy)];
+    return [failure(check, reasonOf(error), remedy)];
   }
 }
 
-export async function lookAtAgent(
+export async function checkGuestAgent(
   endpoint: string | undefined,
   contract: Address,
 ): Promise<readonly Diagnosis[]> {
@@ -46,5 +47,5 @@ export async function lookAtAgent(
   const summary = `instance ${instanceId}, compose hash ${composeHash}`;
   if (`0x${appId}` === contract) return [well("guest agent", summary)];
   const remedy = `deploy the CVM with the app id ${contract.slice(2)}`;
-  return [ill("guest agent", `it is of the app ${appId}, not of the contract's`, remedy)];
+  return [failure("guest agent", `it is of the app ${appId}, not of the contract's`, remedy)];
 }

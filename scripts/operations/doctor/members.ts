@@ -1,6 +1,6 @@
 /**
- * Checks the members: what is left in their wallets, whether they are where the contract says, and
- * whether it still allows what they run.
+ * Checks the members: their wallets' balances, whether they are reachable at their registered endpoints, and whether
+ * the contract still allows what they run.
  */
 import { once } from "node:events";
 import { isIP } from "node:net";
@@ -8,7 +8,7 @@ import { connect } from "node:tls";
 import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
-import { keyOfCertificate } from "../../../node/src/transport/identity.ts";
+import { readCertificateKey } from "../../../node/src/transport/identity.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { viemAt } from "../../lib/viem.ts";
@@ -16,14 +16,14 @@ import { findMissingEntries } from "../deploy/allowlists.ts";
 import { type Address, type Deployment, memberName } from "../deploy/deployment.ts";
 import { dailyGas } from "../deploy/gas.ts";
 import { readAllowlists } from "../deploy/membership.ts";
-import { etherText } from "../deploy/report.ts";
-import { runOf } from "../deploy/running.ts";
+import { formatEther } from "../deploy/report.ts";
+import { fetchMeasurements } from "../deploy/running.ts";
 import { openContract } from "../verify/contract.ts";
-import { lineTo } from "../verify/node.ts";
-import { type Diagnosis, doubtful, ill, well } from "./diagnosis.ts";
+import { createNodeClient } from "../verify/node.ts";
+import { type Diagnosis, doubtful, failure, well } from "./diagnosis.ts";
 
 const daysMin = 30;
-const fund = "send it ether, or `dstack-cluster deploy` does";
+const fundRemedy = "send it ether, or `dstack-cluster deploy` does";
 
 export type MembersOptions = {
   readonly contract: Address;
@@ -35,7 +35,7 @@ export type MembersOptions = {
 
 type Subject = { readonly name: string; readonly member: MemberRecord };
 
-export async function lookAtMembers(
+export async function checkMembers(
   rpc: Endpoint,
   { contract, names, anchorEveryMs, timeoutMs }: MembersOptions,
 ): Promise<readonly Diagnosis[]> {
@@ -44,25 +44,25 @@ export async function lookAtMembers(
   const tokenNames = await readMemberNames(rpc, contract, cluster);
   const price = await viemAt(rpc).getGasPrice();
   const daily = price * dailyGas(anchorEveryMs);
-  const looks = [...members, ...pending].map(async (member) => {
+  const checks = [...members, ...pending].map(async (member) => {
     const { id: wallet } = member;
     const subject = { name: memberName(names, wallet) ?? tokenNames.get(wallet) ?? wallet, member };
     return [
-      gas(subject, await viemAt(rpc).getBalance({ address: wallet as Address }), daily),
-      await lookAtClients(subject, timeoutMs),
-      await peer(subject, timeoutMs),
-      ...(await admission(rpc, contract, subject)),
+      checkGas(subject, await viemAt(rpc).getBalance({ address: wallet as Address }), daily),
+      await checkClientEndpoint(subject, timeoutMs),
+      await checkPeerEndpoint(subject, timeoutMs),
+      ...(await checkAllowlists(rpc, contract, subject)),
     ];
   });
-  return (await Promise.all(looks)).flat();
+  return (await Promise.all(checks)).flat();
 }
 
-function gas({ name, member: { id } }: Subject, balance: bigint, daily: bigint): Diagnosis {
+function checkGas({ name, member: { id } }: Subject, balance: bigint, daily: bigint): Diagnosis {
   const check = `${name}: gas`;
   const days = daily === 0n ? Number.POSITIVE_INFINITY : Number(balance / daily);
-  const found = `${etherText(balance)} in ${id}, for ${days} days at today's price`;
+  const found = `${formatEther(balance)} in ${id}, for ${days} days at today's price`;
   if (days >= daysMin) return well(check, found);
-  return days < 1 ? ill(check, found, fund) : doubtful(check, found, fund);
+  return days < 1 ? failure(check, found, fundRemedy) : doubtful(check, found, fundRemedy);
 }
 
 const statusSchema = z.object({
@@ -75,15 +75,15 @@ const statusSchema = z.object({
     .default([]),
 });
 
-/** Whether the member serves clients. If not, the reasons are its own. */
-export async function lookAtClients(
+/** Checks whether the member serves clients. If not, reports the member's own reasons. */
+export async function checkClientEndpoint(
   { name, member }: { readonly name: string; readonly member: Pick<MemberRecord, "endpoint"> },
   timeoutMs: number,
-  ifUnreachable = unreachable,
+  ifUnreachable = unreachableRemedy,
 ): Promise<Diagnosis> {
   const { endpoint } = member;
   const check = `${name}: clients`;
-  const line = lineTo(endpoint, timeoutMs);
+  const line = createNodeClient(endpoint, timeoutMs);
   const health = await line.ask(z.unknown(), "/health");
   const status = await line.ask(statusSchema, "/status");
   if (health.kind === "answer") {
@@ -91,29 +91,29 @@ export async function lookAtClients(
       ({ part, since, reason, affects }) => `the ${part} since ${since} (${reason}): ${affects}`,
     );
     if (away.length === 0) return well(check, `${endpoint} serves`);
-    return ill(
+    return failure(
       check,
       `${endpoint} serves, but without ${away.join("; and without ")}`,
       "fix that, and run `doctor` again",
     );
   }
-  if (status.kind === "none") return ill(check, `${endpoint}${health.reason}`, ifUnreachable);
+  if (status.kind === "none") return failure(check, `${endpoint}${health.reason}`, ifUnreachable);
   const { waitingFor = "", attestation = "" } = status.value;
   const others = [
     ...(health.reason.includes(waitingFor) ? [] : [`it waits for ${waitingFor}`]),
     ...(health.reason.includes(attestation) ? [] : [attestation]),
   ];
   const found = [`${endpoint}${health.reason}`, ...others].join("; ");
-  return ill(check, found, "fix that, and run `doctor` again");
+  return failure(check, found, "fix that, and run `doctor` again");
 }
 
 /** A member that runs what the contract does not list is removed before long. */
-async function admission(
+async function checkAllowlists(
   rpc: Endpoint,
   contract: Address,
   { name, member }: Subject,
 ): Promise<readonly Diagnosis[]> {
-  const runs = await runOf(member);
+  const runs = await fetchMeasurements(member);
   // Then the member does not serve clients either, which has its own line.
   if ("unknown" in runs) return [];
   const { composeHash, deviceId, osImageHash } = runs;
@@ -126,14 +126,14 @@ async function admission(
   const check = `${name}: lists`;
   if (lacking.length === 0) return [well(check, "the contract allows what it runs")];
   const remedy = `\`dstack-cluster deploy ${lacking.join(" ")}\` fixes it`;
-  return [ill(check, "the contract does not allow what it runs: it is removed", remedy)];
+  return [failure(check, "the contract does not allow what it runs: it is removed", remedy)];
 }
 
-const unreachable =
+const unreachableRemedy =
   "is its CVM running, and published by the gateway with TLS passed through (…s)?";
 
 /** Connects as the member's peers do: to the address, and with the key, that the contract names. */
-async function peer({ name, member }: Subject, timeoutMs: number): Promise<Diagnosis> {
+async function checkPeerEndpoint({ name, member }: Subject, timeoutMs: number): Promise<Diagnosis> {
   const { peerEndpoint, bootKey } = member;
   const check = `${name}: peers`;
   const { hostname: host, port } = new URL(`https://${peerEndpoint}`);
@@ -141,12 +141,12 @@ async function peer({ name, member }: Subject, timeoutMs: number): Promise<Diagn
   const socket = connect({ host, port: Number(port || 443), ...named, rejectUnauthorized: false });
   try {
     await once(socket, "secureConnect", { signal: AbortSignal.timeout(timeoutMs) });
-    const isItself = keyOfCertificate(socket.getPeerX509Certificate()) === bootKey;
+    const isItself = readCertificateKey(socket.getPeerX509Certificate()) === bootKey;
     if (isItself) return well(check, `${peerEndpoint} has its boot key`);
     const remedy = "another machine is there, or it restarted just now: run `doctor` again";
-    return ill(check, `${peerEndpoint} has another key than the contract names`, remedy);
+    return failure(check, `${peerEndpoint} has another key than the contract names`, remedy);
   } catch (error) {
-    return ill(check, `${peerEndpoint}: ${reasonOf(error)}`, unreachable);
+    return failure(check, `${peerEndpoint}: ${reasonOf(error)}`, unreachableRemedy);
   } finally {
     socket.on("error", () => undefined).destroy();
   }

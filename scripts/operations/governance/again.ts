@@ -1,4 +1,4 @@
-/** Options of the commands that a person is told to run next: which governance they are about, and who signs. */
+/** Formats the options of a suggested next command: which governance it concerns, and who signs. */
 import { withoutSecrets } from "../../../node/src/chain/endpoints/rpc.ts";
 import { defaultDataDir } from "../../lib/arguments.ts";
 import { shellWord } from "../../lib/shellWord.ts";
@@ -8,11 +8,11 @@ import type { Place } from "../jobs/open.ts";
 type GovernanceOption = Partial<SignerOptions> & { readonly governance?: string };
 
 /** @returns the options after a command's own arguments; a key in the endpoint's URL is left out */
-export function optionsText(
+export function formatFollowUpOptions(
   { rpc, dataDir, compose }: Pick<Place, "rpc" | "dataDir" | "compose">,
-  whose: GovernanceOption,
+  options: GovernanceOption,
 ): string {
-  const { governance, account, keystore, ledger, trezor, unlocked } = whose;
+  const { governance, account, keystore, ledger, trezor, unlocked } = options;
   const isLocal = rpc === undefined;
   const values = {
     "data-dir": isLocal && dataDir !== defaultDataDir ? dataDir : undefined,

@@ -12,41 +12,41 @@ const expiry = AbiFunction.fromAbi(clusterGovernorAbi, "EXPIRY");
 export type Address = `0x${string}`;
 
 /** One governance, and the endpoint of its chain. */
-export type Governed = { readonly rpc: Endpoint; readonly parts: GovernanceAddresses };
+export type GovernanceContext = { readonly rpc: Endpoint; readonly parts: GovernanceAddresses };
 
 /** @throws ChainError; Error with the contract's reason to refuse */
-export async function ask<const View extends AbiFunction.AbiFunction>(
+export async function readView<const View extends AbiFunction.AbiFunction>(
   rpc: Endpoint,
   contract: Address,
   view: View,
   ...values: readonly unknown[]
 ): Promise<AbiFunction.decodeResult.ReturnType<View>> {
   const abi: readonly AbiFunction.AbiFunction[] = [view];
-  const answer = await viemAt(rpc)
+  const result = await viemAt(rpc)
     .readContract({ address: contract, abi, functionName: view.name, args: values })
     .catch((error: unknown) => {
       throw error instanceof RpcRefusal
         ? new Error(describeTransactionError(error), { cause: error })
         : error;
     });
-  return answer as AbiFunction.decodeResult.ReturnType<View>;
+  return result as AbiFunction.decodeResult.ReturnType<View>;
 }
 
 /**
  * Contracts of a governance are created together, and none is ever replaced alone. Those of earlier releases have other
  * rules: a carried proposal never expires, and `unstake` restarts the wait for all tokens.
  */
-export async function isOfEarlierRelease({ rpc, parts }: Governed): Promise<boolean> {
-  return (await ask(rpc, parts.governor, expiry).catch(nullIfLacking)) === null;
+export async function isLegacyGovernance({ rpc, parts }: GovernanceContext): Promise<boolean> {
+  return (await readView(rpc, parts.governor, expiry).catch(nullIfLacking)) === null;
 }
 
 /** The chain's own time, in seconds since the Unix epoch: votes begin and end by it. */
-export async function chainTime(rpc: Endpoint): Promise<number> {
+export async function readChainTime(rpc: Endpoint): Promise<number> {
   return Number((await viemAt(rpc).getBlock()).timestamp);
 }
 
 /** @param amount in the token's smallest unit */
-export function tokensText(amount: bigint): string {
+export function formatTokens(amount: bigint): string {
   const [whole = "0", fraction] = Value.formatEther(amount).split(".");
   const grouped = whole.replace(/\B(?=(\d{3})+$)/g, ",");
   return fraction === undefined ? grouped : `${grouped}.${fraction}`;
@@ -58,8 +58,8 @@ const units = [
   ["minute", 60],
 ] as const;
 
-/** Uses the largest unit of which there are nearly two or more: a wait of two days soon lacks a second. */
-export function lengthText(seconds: number): string {
+/** Uses the largest unit that fits at least 1.9 times, so that two days minus a second still reads as two days. */
+export function formatDuration(seconds: number): string {
   const [name, size] = units.find(([, length]) => seconds >= 1.9 * length) ?? ["second", 1];
   const count = Math.ceil(seconds / size);
   return `${count} ${name}${count === 1 ? "" : "s"}`;

@@ -12,11 +12,11 @@ import {
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { contractCaller } from "../../../node/src/chain/contract/anyContract.ts";
 import { ballotToSign, domainFields } from "../../../node/src/services/governance/ballot.ts";
-import { whole } from "../../../node/src/services/governance/toSign.ts";
+import { uint256 } from "../../../node/src/services/governance/toSign.ts";
 import {
-  contractSignature,
-  signerOfHash,
-  standardSignature,
+  normalizeSignature,
+  recoverHashSigner,
+  verifyContractSignature,
 } from "../../../node/src/walletSignature.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
@@ -27,11 +27,11 @@ import { address } from "../deploy/deployment.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
 import type { Signer } from "../deploy/signer.ts";
-import { ask, chainTime, type Governed } from "./ask.ts";
-import { startOf } from "./proposals.ts";
-import { stepOf } from "./stakes.ts";
+import { type GovernanceContext, readChainTime, readView } from "./ask.ts";
+import { readVoteStart } from "./proposals.ts";
+import { createStep } from "./stakes.ts";
 import { type Side, sides } from "./tasks.ts";
-import { voting } from "./votes.ts";
+import { planVote } from "./votes.ts";
 
 const functions = {
   ballotNonce: AbiFunction.fromAbi(clusterGovernorAbi, "nonces"),
@@ -48,9 +48,9 @@ const permitSeconds = 3_600n;
 const ballot = z.strictObject({
   chainId: z.int(),
   governor: address,
-  proposal: whole,
+  proposal: uint256,
   side: z.enum(sides),
-  nonce: whole,
+  nonce: uint256,
   voter: address,
   signature: z.string(),
 });
@@ -58,14 +58,14 @@ const ballot = z.strictObject({
 /** @throws Error if the vote would not count */
 export async function signBallot(
   { id, side }: { readonly id: bigint; readonly side: Side },
-  at: Governed,
+  at: GovernanceContext,
   signer: Signer | null,
 ): Promise<Result> {
   if (signer === null) throw new UsageError("--sign: expected who signs, as by --account");
   const { address: voter } = signer;
-  await voting({ id, side }, at, voter);
+  await planVote({ id, side }, at, voter);
   const { governor } = at.parts;
-  const nonce = String(await ask(at.rpc, governor, functions.ballotNonce, voter));
+  const nonce = String(await readView(at.rpc, governor, functions.ballotNonce, voter));
   const chainId = await viemAt(at.rpc).getChainId();
   const vote = { proposal: String(id), side, voter, nonce };
   const signature = await signer.signTyped(ballotToSign({ chainId, governor }, vote));
@@ -78,70 +78,72 @@ export async function signBallot(
  * @param file a ballot from `signBallot` @throws UsageError for none, or another governor's; Error if it would not
  *   count
  */
-export async function casting(
+export async function planCastBallot(
   file: string,
-  at: Governed,
+  at: GovernanceContext,
 ): Promise<{ readonly id: bigint; readonly step: Step }> {
-  const read = readJson(readGivenText(file), ballot);
-  if (!read.ok) {
+  const parsed = readJson(readGivenText(file), ballot);
+  if (!parsed.ok) {
     throw new UsageError(
-      `${file}: ${read.problem}; expected a ballot of \`governance vote --sign\``,
+      `${file}: ${parsed.problem}; expected a ballot of \`governance vote --sign\``,
     );
   }
-  const { chainId, governor, proposal, side, voter } = read.value;
+  const { chainId, governor, proposal, side, voter } = parsed.value;
   const actual = await viemAt(at.rpc).getChainId();
   if (chainId !== actual || governor !== at.parts.governor) {
     throw new UsageError(
       `${file} is for the governor ${governor} on chain ${chainId}: expected ${at.parts.governor} on chain ${actual}`,
     );
   }
-  const signature = await signatureOf(read.value, at);
+  const signature = await verifyBallotSignature(parsed.value, at);
   if (signature === null) {
     throw new UsageError(
       `${file} is not what ${voter} signed: expected it as \`governance vote --sign\` printed it`,
     );
   }
   const id = BigInt(proposal);
-  if ((await startOf(id, at)) === 0) {
+  if ((await readVoteStart(id, at)) === 0) {
     throw new UsageError(`${file} is for the proposal ${id}: expected one that the governor knows`);
   }
-  await voting({ id, side }, at, voter);
-  if ((await ask(at.rpc, governor, functions.ballotNonce, voter)) !== BigInt(read.value.nonce)) {
+  await planVote({ id, side }, at, voter);
+  if (
+    (await readView(at.rpc, governor, functions.ballotNonce, voter)) !== BigInt(parsed.value.nonce)
+  ) {
     throw new UsageError(
       `${file}: its nonce is already used, by another ballot of ${voter}: sign again, by \`governance vote --sign\``,
     );
   }
   const args = [id, sides.indexOf(side), voter, signature] as const;
   const data = AbiFunction.encodeData(functions.castVoteBySig, args);
-  return { id, step: stepOf(`bring ${voter}'s vote: ${side}`, governor, data, gas.cast) };
+  return { id, step: createStep(`bring ${voter}'s vote: ${side}`, governor, data, gas.cast) };
 }
 
 /** Checks a signature as the governor does. @returns it in the form that the governor takes; null if it is wrong */
-async function signatureOf(
+async function verifyBallotSignature(
   vote: z.output<typeof ballot>,
-  { rpc }: Governed,
+  { rpc }: GovernanceContext,
 ): Promise<Hex.Hex | null> {
   const { voter: address, signature } = vote;
   const typed: TypedData.encode.Value = ballotToSign(vote, vote);
   const hash = TypedData.getSignPayload(typed);
   if (await hasCode(rpc, address)) {
-    return await contractSignature({ address, hash, signature }, contractCaller([rpc], 1));
+    return await verifyContractSignature({ address, hash, signature }, contractCaller([rpc], 1));
   }
-  return signerOfHash(hash, signature) === address ? standardSignature(signature) : null;
+  return recoverHashSigner(hash, signature) === address ? normalizeSignature(signature) : null;
 }
 
 /** Stakes in one transaction, where an approval would take another. */
-export async function stakingBySignature(
+export async function planStakeWithPermit(
   amount: bigint,
-  { rpc, parts }: Governed,
+  { rpc, parts }: GovernanceContext,
   { address: owner, signTyped }: Signer,
 ): Promise<Step> {
   const { clustertoken: token, staking } = parts;
-  const nonce = await ask(rpc, token, functions.permitNonce, owner);
-  const deadline = BigInt(await chainTime(rpc)) + permitSeconds;
+  const nonce = await readView(rpc, token, functions.permitNonce, owner);
+  const deadline = BigInt(await readChainTime(rpc)) + permitSeconds;
   const signed = await signTyped({
     domain: {
-      name: await ask(rpc, token, functions.tokenName),
+      name: await readView(rpc, token, functions.tokenName),
       version: "1",
       chainId: await viemAt(rpc).getChainId(),
       verifyingContract: token,
@@ -162,9 +164,9 @@ export async function stakingBySignature(
       deadline: `${deadline}`,
     },
   });
-  const { r, s, yParity } = Signature.fromHex(standardSignature(signed) ?? signed);
+  const { r, s, yParity } = Signature.fromHex(normalizeSignature(signed) ?? signed);
   const [first, second] = [Hex.fromNumber(r, { size: 32 }), Hex.fromNumber(s, { size: 32 })];
   const args = [amount, deadline, 27 + yParity, first, second] as const;
   const data = AbiFunction.encodeData(functions.stakeWithPermit, args);
-  return stepOf("stake the tokens", staking, data, gas.stake);
+  return createStep("stake the tokens", staking, data, gas.stake);
 }

@@ -1,4 +1,4 @@
-/** Has a cluster's members follow the contracts by which its token's holders govern, and waits until they do. */
+/** Makes a cluster's members follow the events of its governance contracts, and waits until they do. */
 import { isDeepStrictEqual } from "node:util";
 import { RefusedError, type ServiceClient } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -24,35 +24,35 @@ const callMsMax = 30_000;
 const forgottenWithinMs = 60_000;
 /** Members read the chain from its first block on. */
 const readWithinMs = 120_000;
-type Wanted = { readonly name: Source; readonly source: ReturnType<typeof sourceOf> };
+type NamedSource = { readonly name: Source; readonly source: ReturnType<typeof toEventSource> };
 type Call = ServiceClient<typeof events>["call"];
 
 /** @throws UsageError if the cluster is on another chain; Error if members do not come to follow the contracts */
-export async function follow(
+export async function followGovernance(
   where: Place,
-  { governance: chosen, replace }: Following,
+  { governance: chosen, replace }: FollowOptions,
 ): Promise<Result> {
   const { token, contract = null } = where;
   const members = await findMembers(where);
   const cluster = await domainAt(members, contract);
   const rpc = await findChain(where, callMsMax);
-  await requireChainOf(cluster, rpc);
+  await requireSameChain(cluster, rpc);
   const governance = chosen ?? (await findDevelopmentGovernance(rpc, cluster.contract));
   const parts = await readGovernanceAddresses(rpc, governance);
   const { call } = openClient(members, token).service<typeof events>();
 
-  const isEarlier = await isOfEarlierRelease({ rpc, parts });
-  const wanted = sources.map((name) => ({ name, source: sourceOf(parts, name, isEarlier) }));
-  const others = await othersThan(wanted, call);
+  const isLegacy = await isLegacyGovernance({ rpc, parts });
+  const wanted = sources.map((name) => ({ name, source: toEventSource(parts, name, isLegacy) }));
+  const others = await findConflictingSources(wanted, call);
   if (others.length > 0 && !replace) {
-    const so = others.map(({ name, address }) => `${name} ${address}`).join(", ");
-    const question = `The cluster follows ${so}. Follow ${governance} in their place?`;
+    const list = others.map(({ name, address }) => `${name} ${address}`).join(", ");
+    const question = `The cluster follows ${list}. Follow ${governance} in their place?`;
     if (!(await confirm(question, "--replace, to follow this one in the place of another"))) {
       const text = "Nothing was changed.";
       return { exitCode: exitCodes.notDone, document: { governance }, text };
     }
   }
-  for (const { name } of others) await forget(name, call);
+  for (const { name } of others) await removeSource(name, call);
   for (const { name, source } of wanted) {
     await call("PUT /api/v1/events/sources/:name", { params: { name }, body: source });
   }
@@ -63,7 +63,7 @@ export async function follow(
 }
 
 /** Members read events from their own endpoints, so they would never hear of those on another chain. */
-async function requireChainOf({ chainId, contract }: Domain, rpc: Endpoint): Promise<void> {
+async function requireSameChain({ chainId, contract }: Domain, rpc: Endpoint): Promise<void> {
   const actual = await viemAt(rpc).getChainId();
   if (actual !== chainId) {
     throw new UsageError(`${rpc.name} is of chain ${actual}: expected the cluster's, ${chainId}`);
@@ -76,15 +76,15 @@ async function requireChainOf({ chainId, contract }: Domain, rpc: Endpoint): Pro
 
 /** Votes set the job book's fee. Without them, members follow it only from the cluster's first job on. */
 async function followJobBook({ contract }: Domain, rpc: Endpoint, call: Call): Promise<void> {
-  const body = await bookSource(rpc, contract);
-  if (!(await hasCode(rpc, body.address)) || (await sourceNow("jobbook", call)) !== null) return;
+  const body = await findJobBookSource(rpc, contract);
+  if (!(await hasCode(rpc, body.address)) || (await fetchSource("jobbook", call)) !== null) return;
   await call("PUT /api/v1/events/sources/:name", { params: { name: "jobbook" }, body });
 }
 
 /** Finds sources with the wanted names that have other contracts or settings. Their names must be free first. */
-async function othersThan(wanted: readonly Wanted[], call: Call) {
+async function findConflictingSources(wanted: readonly NamedSource[], call: Call) {
   const all = await Promise.all(
-    wanted.map(async (source) => ({ ...source, known: await sourceNow(source.name, call) })),
+    wanted.map(async (source) => ({ ...source, known: await fetchSource(source.name, call) })),
   );
   return all.flatMap(({ name, source, known }) => {
     if (known === null) return [];
@@ -98,25 +98,26 @@ async function othersThan(wanted: readonly Wanted[], call: Call) {
 }
 
 /** null: there is no source of that name. */
-async function sourceNow(name: string, call: Call) {
-  return await call("GET /api/v1/events/sources/:name", { params: { name } }).catch(ifUnknown);
+async function fetchSource(name: string, call: Call) {
+  return await call("GET /api/v1/events/sources/:name", { params: { name } }).catch(nullIfUnknown);
 }
 
-async function forget(name: Source, call: Call): Promise<void> {
-  // A source that an earlier run removed is still on its way out.
-  await call("DELETE /api/v1/events/sources/:name", { params: { name } }).catch(ifUnknown);
-  if (await becomes(async () => (await sourceNow(name, call)) === null, forgottenWithinMs)) return;
-  throw new Error(`members still forget what ${name} told: run this again in a minute`);
+async function removeSource(name: Source, call: Call): Promise<void> {
+  // A source that an earlier run removed may still be being deleted.
+  await call("DELETE /api/v1/events/sources/:name", { params: { name } }).catch(nullIfUnknown);
+  if (await becomes(async () => (await fetchSource(name, call)) === null, forgottenWithinMs))
+    return;
+  throw new Error(`members are still deleting the events of ${name}: run this again in a minute`);
 }
 
-function ifUnknown(error: unknown): null {
+function nullIfUnknown(error: unknown): null {
   if (error instanceof RefusedError && error.code === "source.unknown") return null;
   throw error;
 }
 
 /** Each of the two contracts has an event from its creation on. */
 async function requireFollowed(governance: string, call: Call): Promise<void> {
-  mention("Waiting for members to read what the contracts have told so far.");
+  mention("Waiting for members to read the contracts' past events.");
   let read = 0;
   const isFollowed = await becomes(async () => {
     const { sources: known } = await call("GET /api/v1/events/summary/stats");

@@ -1,4 +1,4 @@
-/** Reads proposals from the governor's own events: no cluster is asked. */
+/** Reads proposals from the governor's events, without a cluster. */
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
@@ -6,15 +6,15 @@ import { z } from "zod";
 import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import { failover } from "../../../node/src/chain/endpoints/failover.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { eventsByTopic, readerOf } from "../../../node/src/services/events/abi.ts";
-import { headerOf, logMemory, readLogs } from "../../../node/src/services/events/logs.ts";
+import { createLogDecoder, eventsByTopic } from "../../../node/src/services/events/abi.ts";
+import { createLogCache, fetchHeader, readLogs } from "../../../node/src/services/events/logs.ts";
 import type { Log } from "../../../node/src/services/events/seals.ts";
-import type { Place } from "../../../node/src/services/events/tables.ts";
+import type { ReadPosition } from "../../../node/src/services/events/tables.ts";
 import { proposerMark } from "../../../node/src/services/governance/proposals.ts";
-import { type Address, ask, chainTime, type Governed } from "./ask.ts";
+import { type Address, type GovernanceContext, readChainTime, readView } from "./ask.ts";
 import { type Phase, phases } from "./phases.ts";
 
-/** A call that is made if the proposal is carried. */
+/** A call that is made if the proposal passes. */
 export type Call = { readonly to: Address; readonly value: bigint; readonly data: Address };
 export type Proposal = {
   readonly id: bigint;
@@ -29,7 +29,7 @@ export type Proposal = {
 };
 
 /** How far back proposals are searched: from the start of a vote, or for a list, from now. */
-const reachSeconds = 30 * 86_400;
+const searchSeconds = 30 * 86_400;
 
 const views = {
   state: AbiFunction.fromAbi(clusterGovernorAbi, "state"),
@@ -51,33 +51,43 @@ const created = z.object({
 });
 
 /** @returns seconds since the Unix epoch; 0: there is no such proposal */
-export async function startOf(id: bigint, { rpc, parts }: Governed): Promise<number> {
-  return Number(await ask(rpc, parts.governor, views.startsAt, id));
+export async function readVoteStart(
+  id: bigint,
+  { rpc, parts }: GovernanceContext,
+): Promise<number> {
+  return Number(await readView(rpc, parts.governor, views.startsAt, id));
 }
 
-export async function phaseOf(id: bigint, { rpc, parts }: Governed): Promise<Phase> {
-  return phases[await ask(rpc, parts.governor, views.state, id)] as Phase;
+export async function readPhase(id: bigint, { rpc, parts }: GovernanceContext): Promise<Phase> {
+  return phases[await readView(rpc, parts.governor, views.state, id)] as Phase;
 }
 
-/** @param beginning an id, or enough of its beginning to be unique @throws Error */
-export async function idBy(beginning: string, at: Governed): Promise<bigint> {
-  const whole = BigInt(beginning);
-  return (await startOf(whole, at)) > 0 ? whole : (await proposalBy(beginning, at)).id;
+/**
+ * @param prefix an id, or a unique prefix of it
+ * @throws Error
+ */
+export async function resolveProposalId(prefix: string, at: GovernanceContext): Promise<bigint> {
+  const whole = BigInt(prefix);
+  return (await readVoteStart(whole, at)) > 0 ? whole : (await findProposalByPrefix(prefix, at)).id;
 }
 
-/** @param beginning as above @throws Error unless exactly one proposal matches */
-export async function proposalBy(beginning: string, at: Governed): Promise<Proposal> {
-  const startsAt = await startOf(BigInt(beginning), at);
-  const all = await proposalsOf(at, startsAt);
-  const found = all.filter(({ id }) => `${id}`.startsWith(beginning));
+/**
+ * @param prefix an id, or a unique prefix of it
+ * @throws Error unless exactly one proposal matches
+ */
+export async function findProposalByPrefix(
+  prefix: string,
+  at: GovernanceContext,
+): Promise<Proposal> {
+  const startsAt = await readVoteStart(BigInt(prefix), at);
+  const all = await listProposals(at, startsAt);
+  const found = all.filter(({ id }) => `${id}`.startsWith(prefix));
   const [only] = found;
   if (only !== undefined && found.length === 1) return only;
   if (only === undefined) {
-    throw new Error(
-      `there is no proposal ${beginning}: \`governance list\` shows those of a month`,
-    );
+    throw new Error(`there is no proposal ${prefix}: \`governance list\` shows those of a month`);
   }
-  throw new Error(`${beginning}: ${found.length} proposals begin so: expected more of the id`);
+  throw new Error(`${prefix}: ${found.length} proposals have this prefix: expected more of the id`);
 }
 
 /**
@@ -85,17 +95,17 @@ export async function proposalBy(beginning: string, at: Governed): Promise<Propo
  *
  * @param until when the vote on the oldest wanted proposal began; 0: now
  */
-export async function proposalsOf(
-  { rpc, parts }: Governed,
+export async function listProposals(
+  { rpc, parts }: GovernanceContext,
   until = 0,
 ): Promise<readonly Proposal[]> {
-  const from = (until || (await chainTime(rpc))) - reachSeconds;
-  const read = readerOf(events);
-  const logs = await logsOf(rpc, parts.governor, from);
-  return logs.map((log) => proposalIn(read(log).args)).reverse();
+  const from = (until || (await readChainTime(rpc))) - searchSeconds;
+  const read = createLogDecoder(events);
+  const logs = await fetchLogs(rpc, parts.governor, from);
+  return logs.map((log) => parseProposal(read(log).args)).reverse();
 }
 
-function proposalIn(args: unknown): Proposal {
+function parseProposal(args: unknown): Proposal {
   const { proposalId: id, targets, values, calldatas, ...rest } = created.parse(args);
   const calls = targets.map((to, at) => ({
     to,
@@ -109,14 +119,14 @@ function proposalIn(args: unknown): Proposal {
   return { id, proposer, description, descriptionHash, calls, startsAt, endsAt };
 }
 
-async function logsOf(rpc: Endpoint, address: Address, since: number): Promise<readonly Log[]> {
+async function fetchLogs(rpc: Endpoint, address: Address, since: number): Promise<readonly Log[]> {
   const { call } = failover([rpc]);
-  const newest = (await headerOf(call, "latest"))?.block ?? 0;
-  const first = await blockSince(rpc, since, newest);
+  const newest = (await fetchHeader(call, "latest"))?.block ?? 0;
+  const first = await findBlockSince(rpc, since, newest);
   const reading = { to: newest, settled: newest, wanted: 0 };
-  const memory = logMemory();
+  const memory = createLogCache();
   const found: Log[] = [];
-  let cursor: Place = { block: first - 1, hash: "", timestamp: 0 };
+  let cursor: ReadPosition = { block: first - 1, hash: "", timestamp: 0 };
   while (cursor.block < newest || cursor.upTo !== undefined) {
     const wanted = { source: "governor", address, events, cursor };
     const { logs, end, upTo } = await readLogs(call, wanted, reading, memory);
@@ -127,11 +137,11 @@ async function logsOf(rpc: Endpoint, address: Address, since: number): Promise<r
 }
 
 /** Searches by time: endpoints refuse to search a whole chain, but show any block's time. */
-async function blockSince(rpc: Endpoint, seconds: number, newest: number): Promise<number> {
+async function findBlockSince(rpc: Endpoint, seconds: number, newest: number): Promise<number> {
   let [from, to] = [0, newest];
   while (from < to) {
     const middle = Math.floor((from + to) / 2);
-    const timestamp = (await headerOf(rpc.call, middle))?.timestamp ?? 0;
+    const timestamp = (await fetchHeader(rpc.call, middle))?.timestamp ?? 0;
     if (timestamp < seconds) from = middle + 1;
     else to = middle;
   }

@@ -16,10 +16,16 @@ import type { Step } from "../deploy/planTypes.ts";
 import { describeTransactionError } from "../deploy/refusal.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
 import { cast } from "../deploy/signer.ts";
-import { type Address, ask, chainTime, type Governed, tokensText } from "./ask.ts";
-import { type Call, startOf } from "./proposals.ts";
-import { faultIn } from "./rules.ts";
-import type { Proposing } from "./tasks.ts";
+import {
+  type Address,
+  formatTokens,
+  type GovernanceContext,
+  readChainTime,
+  readView,
+} from "./ask.ts";
+import { type Call, readVoteStart } from "./proposals.ts";
+import { findRuleViolation } from "./rules.ts";
+import type { ProposalOptions } from "./tasks.ts";
 
 /** Gas limits of the transaction, and in addition for each call. */
 const gas = { propose: 200_000n, call: 150_000n };
@@ -37,27 +43,30 @@ const functions = {
  * @param account the signer; null: nobody signs here
  * @throws UsageError for calls that cannot be made; Error if the account may not propose them
  */
-export async function proposing(
-  given: Proposing,
-  at: Governed,
+export async function planProposal(
+  request: ProposalOptions,
+  at: GovernanceContext,
   account: Address | null,
 ): Promise<{ readonly id: bigint; readonly step: Step }> {
-  const proposer = proposerOf(given, account);
-  const calls = [...(await settings(given.values, at)), ...(await callsIn(given.call))];
+  const proposer = chooseProposer(request, account);
+  const calls = [
+    ...(await planParameterCalls(request.values, at)),
+    ...(await parseCalls(request.call)),
+  ];
   if (calls.length === 0) throw new UsageError("expected NAME=value, or --call: what to propose");
-  await requirePossible(calls, at);
+  await simulateCalls(calls, at);
   await requireVotes(proposer, at);
 
-  const numbers = Object.entries(given.values).map((each) => each.join(" = "));
-  const why = given.why || [...numbers, ...signaturesIn(given.call)].join(", ");
+  const numbers = Object.entries(request.values).map((each) => each.join(" = "));
+  const why = request.why || [...numbers, ...findSignatures(request.call)].join(", ");
   const description = why + proposerMark(proposer);
   const actions = [
     calls.map(({ to }) => to),
     calls.map(({ value }) => value),
     calls.map(({ data }) => data),
   ] as const;
-  const id = idOf(actions, description);
-  if ((await startOf(id, at)) > 0) {
+  const id = computeProposalId(actions, description);
+  if ((await readVoteStart(id, at)) > 0) {
     throw new Error(`that was proposed already, as ${id}: expected another --why`);
   }
   const data = AbiFunction.encodeData(functions.propose, [...actions, description]);
@@ -76,7 +85,7 @@ export async function proposing(
  * With governors of earlier releases, anybody can propose the same first and take it back, and then nobody can propose
  * it again. So the description names the proposer.
  */
-function proposerOf({ proposer }: Proposing, account: Address | null): Address {
+function chooseProposer({ proposer }: ProposalOptions, account: Address | null): Address {
   const known = account ?? proposer;
   if (known === undefined) {
     throw new UsageError("nobody signs here: expected --proposer, the account that will send it");
@@ -86,9 +95,12 @@ function proposerOf({ proposer }: Proposing, account: Address | null): Address {
 }
 
 /** @throws UsageError for names that the contract does not know, and for values out of bounds */
-async function settings(values: Proposing["values"], { rpc, parts }: Governed): Promise<Call[]> {
+async function planParameterCalls(
+  values: ProposalOptions["values"],
+  { rpc, parts }: GovernanceContext,
+): Promise<Call[]> {
   const to = parts.clusterparams;
-  const all = await ask(rpc, to, functions.parameters);
+  const all = await readView(rpc, to, functions.parameters);
   return Object.entries(values).map(([name, value]) => {
     const parameter = all.find((one) => one.name === name)?.its;
     if (parameter === undefined) {
@@ -105,7 +117,7 @@ async function settings(values: Proposing["values"], { rpc, parts }: Governed): 
 }
 
 /** @param words for each call: a contract, a function's signature, and as many values as it takes */
-async function callsIn(words: readonly string[]): Promise<Call[]> {
+async function parseCalls(words: readonly string[]): Promise<Call[]> {
   const calls: Call[] = [];
   for (let at = 0; at < words.length; ) {
     const { [at]: to = "", [at + 1]: signature = "" } = words;
@@ -114,7 +126,7 @@ async function callsIn(words: readonly string[]): Promise<Call[]> {
         `--call: expected a contract's address, 0x and 40 hex digits, not ${to}`,
       );
     }
-    const count = inputsOf(signature);
+    const count = countInputs(signature);
     const values = words.slice(at + 2, at + 2 + count);
     if (values.length < count) {
       throw new UsageError(`--call: ${signature} takes ${count} values, not ${values.length}`);
@@ -128,7 +140,7 @@ async function callsIn(words: readonly string[]): Promise<Call[]> {
   return calls;
 }
 
-function inputsOf(signature: string): number {
+function countInputs(signature: string): number {
   try {
     const text: string = `function ${signature}`;
     return (AbiFunction.from(text) as AbiFunction.AbiFunction).inputs.length;
@@ -139,16 +151,16 @@ function inputsOf(signature: string): number {
   }
 }
 
-const signaturesIn = (words: readonly string[]) => words.filter((word) => word.includes("("));
+const findSignatures = (words: readonly string[]) => words.filter((word) => word.includes("("));
 
 /** Tries the calls as the timelock would make them now. */
-async function requirePossible(calls: readonly Call[], governed: Governed): Promise<void> {
+async function simulateCalls(calls: readonly Call[], governed: GovernanceContext): Promise<void> {
   const { rpc, parts } = governed;
   for (const [at, call] of calls.entries()) {
     const { to, data } = call;
     if (!(await hasCode(rpc, to))) throw new UsageError(`there is no contract at ${to}`);
     if (to === parts.governor || to === parts.timelock) {
-      const fault = await faultIn(call, governed);
+      const fault = await findRuleViolation(call, governed);
       if (fault !== null && at === 0) throw new UsageError(`--call: ${fault}`);
       if (fault !== null) complain(`warning: as things are now, call ${at + 1} is wrong: ${fault}`);
     }
@@ -165,23 +177,24 @@ async function requirePossible(calls: readonly Call[], governed: Governed): Prom
   }
 }
 
-async function requireVotes(proposer: Address, { rpc, parts }: Governed): Promise<void> {
-  const threshold = await ask(rpc, parts.governor, functions.threshold);
-  const before = (await chainTime(rpc)) - 1;
-  if ((await ask(rpc, parts.governor, functions.votesAt, proposer, before)) >= threshold) return;
-  const votes = await ask(rpc, parts.staking, functions.votes, proposer);
+async function requireVotes(proposer: Address, { rpc, parts }: GovernanceContext): Promise<void> {
+  const threshold = await readView(rpc, parts.governor, functions.threshold);
+  const before = (await readChainTime(rpc)) - 1;
+  if ((await readView(rpc, parts.governor, functions.votesAt, proposer, before)) >= threshold)
+    return;
+  const votes = await readView(rpc, parts.staking, functions.votes, proposer);
   if (votes >= threshold) {
     throw new Error("what was staked counts from the chain's next block on: run this again then");
   }
   throw new Error(
-    `stake ${tokensText(threshold - votes)} tokens first: to propose takes ${tokensText(threshold)}, ` +
-      `and ${proposer} has the votes of ${tokensText(votes)}`,
+    `stake ${formatTokens(threshold - votes)} tokens first: to propose takes ${formatTokens(threshold)}, ` +
+      `and ${proposer} has the votes of ${formatTokens(votes)}`,
   );
 }
 
 type Actions = readonly [readonly Address[], readonly bigint[], readonly Address[]];
 
-function idOf([targets, values, calls]: Actions, why: string): bigint {
+function computeProposalId([targets, values, calls]: Actions, why: string): bigint {
   const types = AbiParameters.from("address[], uint256[], bytes[], bytes32");
   const described = Hash.keccak256(Hex.fromString(why));
   const encoded = AbiParameters.encode(types, [targets, values, calls, described]);

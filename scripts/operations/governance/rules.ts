@@ -8,7 +8,7 @@ import {
   clusterStakingAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { nullIfLacking } from "../../lib/viem.ts";
-import { type Address, ask, chainTime, type Governed } from "./ask.ts";
+import { type Address, type GovernanceContext, readChainTime, readView } from "./ask.ts";
 import type { Call } from "./proposals.ts";
 
 const views = {
@@ -31,7 +31,10 @@ const timelockDelayMax = 3n * 86_400n;
 type Bounds = { readonly least: bigint; readonly most: bigint };
 
 /** @returns the fault in a call of the governor or the timelock; null: none that can be known now */
-export async function faultIn({ to, data }: Call, at: Governed): Promise<string | null> {
+export async function findRuleViolation(
+  { to, data }: Call,
+  at: GovernanceContext,
+): Promise<string | null> {
   const selector = data.slice(0, 10);
   const known = to === at.parts.governor ? changes : [updateDelay];
   const called = known.find((item) => AbiFunction.getSelector(item) === selector);
@@ -39,34 +42,34 @@ export async function faultIn({ to, data }: Call, at: Governed): Promise<string 
     if (to !== at.parts.governor) return null;
     return `the governor has no function ${selector} that changes anything: expected one as 'setProposalGuardian(address)'`;
   }
-  const bounds = await boundsOf(called.name, at);
+  const bounds = await readBounds(called.name, at);
   if (bounds === null) return null;
   const [value] = [AbiFunction.decodeData(called, data as Address) as unknown].flat();
-  const given = BigInt(value as bigint | number);
-  if (given >= bounds.least && given <= bounds.most) return null;
-  return `${called.name} ${given}: expected a value from ${bounds.least} to ${bounds.most}`;
+  const requested = BigInt(value as bigint | number);
+  if (requested >= bounds.least && requested <= bounds.most) return null;
+  return `${called.name} ${requested}: expected a value from ${bounds.least} to ${bounds.most}`;
 }
 
 /** null: the setting has no bounds. Times are in seconds. */
-async function boundsOf(name: string, { rpc, parts }: Governed): Promise<Bounds | null> {
+async function readBounds(name: string, { rpc, parts }: GovernanceContext): Promise<Bounds | null> {
   const { governor } = parts;
-  const now = async (view: typeof views.votingDelay | typeof views.votingPeriod) =>
-    BigInt(await ask(rpc, governor, view));
+  const readSetting = async (view: typeof views.votingDelay | typeof views.votingPeriod) =>
+    BigInt(await readView(rpc, governor, view));
   switch (name) {
     case "setVotingPeriod": {
-      const most = (await voteMaxOf({ rpc, parts })) - (await now(views.votingDelay));
+      const most = (await readVoteMax({ rpc, parts })) - (await readSetting(views.votingDelay));
       // A tenth of today's: whoever means 5 days may write 5. To go further takes another vote.
-      const tenth = (await now(views.votingPeriod)) / 10n;
-      const least = (await ask(rpc, governor, views.periodMin).catch(nullIfLacking)) ?? 1n;
+      const tenth = (await readSetting(views.votingPeriod)) / 10n;
+      const least = (await readView(rpc, governor, views.periodMin).catch(nullIfLacking)) ?? 1n;
       return { least: tenth > least ? tenth : least, most };
     }
     case "setVotingDelay": {
-      const most = (await voteMaxOf({ rpc, parts })) - (await now(views.votingPeriod));
+      const most = (await readVoteMax({ rpc, parts })) - (await readSetting(views.votingPeriod));
       return { least: 0n, most };
     }
     case "setProposalThreshold": {
-      const before = (await chainTime(rpc)) - 1;
-      return { least: 0n, most: await ask(rpc, governor, views.quorum, before) };
+      const before = (await readChainTime(rpc)) - 1;
+      return { least: 0n, most: await readView(rpc, governor, views.quorum, before) };
     }
     case "updateQuorumNumerator":
       return quorumPercent;
@@ -78,7 +81,7 @@ async function boundsOf(name: string, { rpc, parts }: Governed): Promise<Bounds 
 }
 
 /** Contracts of earlier releases have no such bound: stakes have to wait for the harmful vote and for two more. */
-async function voteMaxOf({ rpc, parts }: Governed): Promise<bigint> {
-  const bound = await ask(rpc, parts.governor, views.voteMax).catch(nullIfLacking);
-  return bound ?? (await ask(rpc, parts.staking, views.coolDown)) / 3n;
+async function readVoteMax({ rpc, parts }: GovernanceContext): Promise<bigint> {
+  const bound = await readView(rpc, parts.governor, views.voteMax).catch(nullIfLacking);
+  return bound ?? (await readView(rpc, parts.staking, views.coolDown)) / 3n;
 }

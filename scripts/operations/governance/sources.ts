@@ -13,16 +13,18 @@ import { bookEvents } from "../jobs/book.ts";
 
 /** The events of each contract, by the names of their sources. */
 const followedEvents = {
-  clustertoken: eventsIn(clusterTokenAbi),
-  staking: eventsIn(clusterStakingAbi),
-  governor: eventsIn(clusterGovernorAbi),
-  clusterparams: eventsIn(clusterParamsAbi),
+  clustertoken: filterEvents(clusterTokenAbi),
+  staking: filterEvents(clusterStakingAbi),
+  governor: filterEvents(clusterGovernorAbi),
+  clusterparams: filterEvents(clusterParamsAbi),
   timelock: timelockEvents,
 };
 export type Source = keyof typeof followedEvents;
 export const sources = Object.keys(followedEvents) as readonly Source[];
 
-function eventsIn<Item extends { readonly type: string }>(abi: readonly Item[]): readonly Item[] {
+function filterEvents<Item extends { readonly type: string }>(
+  abi: readonly Item[],
+): readonly Item[] {
   return abi.filter(({ type }) => type === "event");
 }
 
@@ -37,16 +39,16 @@ const laterEvents = new Set([
   "RewardsPassedOn",
 ]);
 
-export function sourceOf(parts: GovernanceAddresses, name: Source, isEarlier = false) {
+export function toEventSource(parts: GovernanceAddresses, name: Source, isLegacy = false) {
   const all: readonly EventField[] = followedEvents[name];
   const events = all.filter(
-    (event) => !isEarlier || typeof event === "string" || !laterEvents.has(event.name ?? ""),
+    (event) => !isLegacy || typeof event === "string" || !laterEvents.has(event.name ?? ""),
   );
   return { address: parts[name], events, startBlock: 0 };
 }
 
 /** The source `jobbook`: votes set the fee of jobs there. @param membership the cluster's own contract */
-export async function bookSource(rpc: Endpoint, membership: string) {
+export async function findJobBookSource(rpc: Endpoint, membership: string) {
   const { jobBook: address } = await findJobAddresses(rpc, membership);
   return { address, events: [...bookEvents], startBlock: 0 };
 }

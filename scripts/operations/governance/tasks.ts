@@ -11,7 +11,7 @@ export type Staking =
   | { readonly kind: "withdraw" }
   /** `account`: whose reward to claim, if not the signer's. */
   | { readonly kind: "claim"; readonly account?: Address };
-export type Proposing = {
+export type ProposalOptions = {
   readonly values: Readonly<Record<string, bigint>>;
   /** For each call: a contract, a function's signature, and its values. */
   readonly call: readonly string[];
@@ -21,21 +21,21 @@ export type Proposing = {
 };
 
 /** `id`: the id, or enough of its beginning to be unique. */
-export type Act =
+export type GovernanceAction =
   | Staking
-  | ({ readonly kind: "propose" } & Proposing)
+  | ({ readonly kind: "propose" } & ProposalOptions)
   /** `sign`: only sign the vote, and leave it to anybody to send. */
   | { readonly kind: "vote"; readonly id: string; readonly side: Side; readonly sign: boolean }
   /** `file`: a ballot that somebody has signed. */
   | { readonly kind: "cast"; readonly file: string }
   /** `wait`: wait for each phase, until the proposal is done. */
   | { readonly kind: "carry"; readonly id: string; readonly wait: boolean };
-export type Signing = SignerOptions & {
+export type SigningOptions = SignerOptions & {
   readonly governance?: string;
   readonly yes: boolean;
 };
 
-export type Following = {
+export type FollowOptions = {
   readonly governance?: string;
   /** Whether to replace another governance without asking. */
   readonly replace: boolean;

@@ -1,10 +1,16 @@
-/** Votes on a proposal, and carries out one that has passed. */
+/** Votes on a proposal, and executes one that has passed. */
 import * as AbiFunction from "ox/AbiFunction";
 import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import type { Step } from "../deploy/planTypes.ts";
-import { type Address, ask, chainTime, type Governed, lengthText } from "./ask.ts";
-import { phaseOf, proposalBy, startOf } from "./proposals.ts";
-import { stepOf } from "./stakes.ts";
+import {
+  type Address,
+  formatDuration,
+  type GovernanceContext,
+  readChainTime,
+  readView,
+} from "./ask.ts";
+import { findProposalByPrefix, readPhase, readVoteStart } from "./proposals.ts";
+import { createStep } from "./stakes.ts";
 import { type Side, sides } from "./tasks.ts";
 
 /** Gas limits of whole transactions. */
@@ -23,50 +29,50 @@ const functions = {
 };
 
 /** Seconds until the vote begins and ends, by the chain's time. */
-export async function voteTimes(id: bigint, at: Governed) {
-  const now = await chainTime(at.rpc);
-  const endsAt = Number(await ask(at.rpc, at.parts.governor, functions.endsAt, id));
-  return { beginsIn: (await startOf(id, at)) - now, endsIn: endsAt - now };
+export async function readVoteTimes(id: bigint, at: GovernanceContext) {
+  const now = await readChainTime(at.rpc);
+  const endsAt = Number(await readView(at.rpc, at.parts.governor, functions.endsAt, id));
+  return { beginsIn: (await readVoteStart(id, at)) - now, endsIn: endsAt - now };
 }
 
 /** @throws Error if the vote would not count */
-export async function voting(
+export async function planVote(
   { id, side }: { readonly id: bigint; readonly side: Side },
-  at: Governed,
+  at: GovernanceContext,
   account: Address | null,
 ): Promise<Step> {
   const { rpc, parts } = at;
-  const phase = await phaseOf(id, at);
+  const phase = await readPhase(id, at);
   if (phase === "not open yet") {
-    const { beginsIn } = await voteTimes(id, at);
-    throw new Error(`the vote begins in ${lengthText(Math.max(1, beginsIn))}`);
+    const { beginsIn } = await readVoteTimes(id, at);
+    throw new Error(`the vote begins in ${formatDuration(Math.max(1, beginsIn))}`);
   }
   if (phase !== "open") throw new Error(`the vote has ended: the proposal is ${phase}`);
   if (account !== null) {
-    if (await ask(rpc, parts.governor, functions.hasVoted, id, account)) {
+    if (await readView(rpc, parts.governor, functions.hasVoted, id, account)) {
       throw new Error(`${account} has voted on it already`);
     }
-    const start = await startOf(id, at);
-    if ((await ask(rpc, parts.governor, functions.votesAt, account, start)) === 0n) {
+    const start = await readVoteStart(id, at);
+    if ((await readView(rpc, parts.governor, functions.votesAt, account, start)) === 0n) {
       throw new Error(`${account} had no stake when the vote began: its vote would count nothing`);
     }
   }
   const data = AbiFunction.encodeData(functions.castVote, [id, sides.indexOf(side)]);
-  return stepOf(`vote: ${side}`, parts.governor, data, gas.vote);
+  return createStep(`vote: ${side}`, parts.governor, data, gas.vote);
 }
 
 /** Queues the proposal after the vote, and executes it after the delay. @throws Error while it is time for neither */
-export async function carrying(beginning: string, at: Governed): Promise<Step> {
-  const { id, calls, descriptionHash } = await proposalBy(beginning, at);
+export async function planExecution(prefix: string, at: GovernanceContext): Promise<Step> {
+  const { id, calls, descriptionHash } = await findProposalByPrefix(prefix, at);
   const { governor } = at.parts;
-  const phase = await phaseOf(id, at);
+  const phase = await readPhase(id, at);
   if (phase !== "carried" && phase !== "queued") {
-    const { endsIn } = await voteTimes(id, at);
-    const more = endsIn > 0 ? `, and its vote ends in ${lengthText(endsIn)}` : "";
+    const { endsIn } = await readVoteTimes(id, at);
+    const more = endsIn > 0 ? `, and its vote ends in ${formatDuration(endsIn)}` : "";
     throw new Error(`the proposal is ${phase}${more}: expected one that a vote has carried`);
   }
-  const left = await readyIn(id, at);
-  if (left > 0) throw new Error(`it is queued, and can be done in ${lengthText(left)}`);
+  const left = await readSecondsUntilReady(id, at);
+  if (left > 0) throw new Error(`it is queued, and can be done in ${formatDuration(left)}`);
   const args = [
     calls.map(({ to }) => to),
     calls.map(({ value }) => value),
@@ -78,10 +84,15 @@ export async function carrying(beginning: string, at: Governed): Promise<Step> {
       ? (["queue it, to be done after the delay", functions.queue] as const)
       : (["have it done", functions.execute] as const);
   const cost = gas.carry + callGas * BigInt(calls.length);
-  return stepOf(what, governor, AbiFunction.encodeData(count, args), cost);
+  return createStep(what, governor, AbiFunction.encodeData(count, args), cost);
 }
 
 /** Seconds until a queued proposal can be executed. */
-export async function readyIn(id: bigint, { rpc, parts }: Governed): Promise<number> {
-  return Number(await ask(rpc, parts.governor, functions.readyAt, id)) - (await chainTime(rpc));
+export async function readSecondsUntilReady(
+  id: bigint,
+  { rpc, parts }: GovernanceContext,
+): Promise<number> {
+  return (
+    Number(await readView(rpc, parts.governor, functions.readyAt, id)) - (await readChainTime(rpc))
+  );
 }

@@ -7,8 +7,12 @@ import { reasonOf } from "../../lib/failure.ts";
 import { receiptOf, viemAt } from "../../lib/viem.ts";
 
 type HexText = `0x${string}`;
-export type Outgoing = { readonly to: string; readonly data: HexText; readonly value?: bigint };
-export type Mined = {
+export type OutgoingTransaction = {
+  readonly to: string;
+  readonly data: HexText;
+  readonly value?: bigint;
+};
+export type MinedTransaction = {
   readonly logs: readonly { readonly topics: readonly HexText[]; readonly data: HexText }[];
 };
 
@@ -18,14 +22,14 @@ export type Account = {
   /** In wei. */
   balance(): Promise<bigint>;
   /** Resolves once it is mined. @throws Error with the contract's reason to refuse */
-  send(purpose: string, outgoing: Outgoing): Promise<Mined>;
+  send(purpose: string, outgoing: OutgoingTransaction): Promise<MinedTransaction>;
 };
 
-const refusals = jobBookAbi.filter((item) => item.type === "error");
+const jobBookErrors = jobBookAbi.filter((item) => item.type === "error");
 const minedMsMax = 120_000;
 const trialWei = 10n ** 19n;
 
-export function accountOf(privateKey: string, rpc: Endpoint): Account {
+export function createAccount(privateKey: string, rpc: Endpoint): Account {
   const address = addressOf(privateKey) as HexText;
   const viem = viemAt(rpc);
   return {
@@ -37,7 +41,7 @@ export function accountOf(privateKey: string, rpc: Endpoint): Account {
         .estimateGas({ ...call, account: address, prepare: false })
         .catch((error: unknown) => {
           const reverted = error instanceof RpcRefusal ? error.revertData : null;
-          const reason = reverted === null ? reasonOf(error) : revertText(reverted, refusals);
+          const reason = reverted === null ? reasonOf(error) : revertText(reverted, jobBookErrors);
           throw new Error(`cannot ${purpose}: ${reason}`, { cause: error });
         });
       const { privateKeyToAccount } = await import("viem/accounts");
@@ -49,20 +53,27 @@ export function accountOf(privateKey: string, rpc: Endpoint): Account {
         // Twice today's price, so that a rising one holds nothing up.
         maxFeePerGas: 2n * (await viem.getGasPrice()),
       });
-      return await minedOf(rpc, purpose, hash);
+      return await waitUntilMined(rpc, purpose, hash);
     },
   };
 }
 
-async function minedOf(rpc: Endpoint, purpose: string, hash: HexText): Promise<Mined> {
+async function waitUntilMined(
+  rpc: Endpoint,
+  purpose: string,
+  hash: HexText,
+): Promise<MinedTransaction> {
   const receipt = await receiptOf(rpc, hash, minedMsMax);
   if (receipt?.status === "success") return receipt;
   if (receipt !== null) throw new Error(`cannot ${purpose}: ${hash} was mined, and reverted`);
-  throw new Error(`cannot say whether it came to ${purpose}: ${hash} is not mined yet`);
+  throw new Error(`the transaction to ${purpose} has no result yet: ${hash} is not mined yet`);
 }
 
 /** Gives the account coins on a development chain, where everybody has enough to try things out. */
-export async function endow(account: Pick<Account, "address">, rpc: Endpoint): Promise<boolean> {
+export async function fundOnDevelopmentChain(
+  account: Pick<Account, "address">,
+  rpc: Endpoint,
+): Promise<boolean> {
   const address = account.address as HexText;
   const viem = viemAt(rpc);
   if ((await viem.getBalance({ address })) > 0n) return false;
@@ -70,9 +81,9 @@ export async function endow(account: Pick<Account, "address">, rpc: Endpoint): P
   if (rich === undefined) return false;
   const gift = { account: rich, chain: null, to: address, value: trialWei };
   try {
-    await minedOf(rpc, "fill the account up", await viem.sendTransaction(gift));
+    await waitUntilMined(rpc, "fill the account up", await viem.sendTransaction(gift));
   } catch (error) {
-    // Only the answer may have been lost.
+    // Only the response may have been lost.
     if ((await viem.getBalance({ address })) === 0n) throw error;
   }
   return true;

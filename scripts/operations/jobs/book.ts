@@ -15,7 +15,7 @@ const expireJob = AbiFunction.fromAbi(jobBookAbi, "expire");
 const cancelJob = AbiFunction.fromAbi(jobBookAbi, "cancelJob");
 const settleJob = AbiFunction.fromAbi(jobBookAbi, "settle");
 const created = AbiEvent.fromAbi(jobBookAbi, "JobCreated");
-const nobody = `0x${"0".repeat(40)}` as const;
+const zeroAddress = `0x${"0".repeat(40)}` as const;
 /** Pays an account what it may claim, even if another account calls this. */
 const claimFor = AbiFunction.from("function claim(address token, address account)");
 
@@ -34,18 +34,18 @@ export type Funding = {
 };
 
 /**
- * @param feeMax in hundredths of a percent, from `feeLimitOf`; null: the job takes any fee
+ * @param feeMax in hundredths of a percent, from `readFeeLimit`; null: the job takes any fee
  * @returns the job's id in the cluster: `c5` is the contract's fifth
  */
-export async function fund(
+export async function fundJob(
   account: Account,
   book: string,
   funding: Funding,
   feeMax: number | null = null,
 ): Promise<string> {
   const spec = {
-    token: nobody,
-    provider: nobody,
+    token: zeroAddress,
+    provider: zeroAddress,
     minReputation: 0,
     ...funding,
     deadline: BigInt(funding.deadline),
@@ -57,12 +57,12 @@ export async function fund(
   const { logs } = await account.send("fund the job", { to: book, data, value: funding.reward });
   const log = logs.find(({ topics }) => topics[0] === AbiEvent.getSelector(created));
   if (log?.topics[1] === undefined)
-    throw new Error(`${book} has told of no job: is it a job book?`);
+    throw new Error(`${book} emitted no JobCreated event: is it a job book?`);
   return `c${BigInt(log.topics[1])}`;
 }
 
-/** @returns the present fee, for `fund`; null: a contract of an earlier release, which takes no limit */
-export async function feeLimitOf(rpc: Endpoint, book: string): Promise<number | null> {
+/** @returns the present fee, for `fundJob`; null: a contract of an earlier release, which takes no limit */
+export async function readFeeLimit(rpc: Endpoint, book: string): Promise<number | null> {
   if (!(await hasVersion(rpc, book))) return null;
   const [fee] = await viemAt(rpc).readContract({ ...bookAt(book), functionName: "fee" });
   return fee;
@@ -74,13 +74,15 @@ export async function hasVersion(rpc: Endpoint, book: string): Promise<boolean> 
 }
 
 /** @returns the fee in percent that this job pays if its reward is earned, as it was when the job was funded */
-export async function feeOf(rpc: Endpoint, book: string, id: string): Promise<number> {
+export async function readJobFee(rpc: Endpoint, book: string, id: string): Promise<number> {
   const args = [BigInt(id.slice(1))] as const;
   const job = await viemAt(rpc).readContract({ ...bookAt(book), functionName: "jobOf", args });
   return job.feeBasisPoints / 100;
 }
 
-/** Asks the cluster by an event to cancel the job. The money stays where it is until that is settled. */
+/**
+ * Emits an event that asks the cluster to cancel the job. The reward stays in the contract until the job is settled.
+ */
 export async function cancel(account: Account, book: string, id: string): Promise<void> {
   const data = AbiFunction.encodeData(cancelJob, [BigInt(id.slice(1))]);
   await account.send("cancel the job", { to: book, data });
@@ -107,7 +109,7 @@ export async function settle(
   const { value, lease, ...rest } = held;
   const data = AbiFunction.encodeData(settleJob, [
     BigInt(id.slice(1)),
-    (worker ?? nobody) as HexText,
+    (worker ?? zeroAddress) as HexText,
     {
       ...rest,
       lease: BigInt(lease),
@@ -131,17 +133,20 @@ export async function claim(
   book: string,
   { whose, token }: { readonly whose: string; readonly token: string | null },
 ): Promise<void> {
-  const data = AbiFunction.encodeData(claimFor, [(token ?? nobody) as HexText, whose as HexText]);
+  const data = AbiFunction.encodeData(claimFor, [
+    (token ?? zeroAddress) as HexText,
+    whose as HexText,
+  ]);
   await account.send("claim the reward", { to: book, data });
 }
 
 /** The amount that `claim` would pay. Earlier contracts pay only in this way; later ones pay coins at once. */
-export async function creditIn(
+export async function readCredit(
   rpc: Endpoint,
   book: string,
   { whose, token }: { readonly whose: string; readonly token: string | null },
 ): Promise<bigint> {
-  const args = [(token ?? nobody) as HexText, whose as HexText] as const;
+  const args = [(token ?? zeroAddress) as HexText, whose as HexText] as const;
   return await viemAt(rpc).readContract({ ...bookAt(book), functionName: "creditOf", args });
 }
 

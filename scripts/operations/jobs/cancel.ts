@@ -1,19 +1,19 @@
-/** Cancels a job, as long as nobody has handed in a result. */
+/** Cancels a job, as long as nobody has submitted a result. */
 
 import { cancel } from "./book.ts";
-import type { Parts } from "./post.ts";
-import { jobOf } from "./show.ts";
+import type { JobContext } from "./post.ts";
+import { fetchJob } from "./show.ts";
 
-const offable = ["open", "assigned", "preparing", "running", "paused"];
+const cancellableStatuses = ["open", "assigned", "preparing", "running", "paused"];
 
 /** @returns what happens next */
-export async function callOff(
-  { market, account, book }: Pick<Parts, "market" | "account" | "book">,
+export async function cancelJob(
+  { market, account, book }: Pick<JobContext, "market" | "account" | "book">,
   id: string,
 ): Promise<string> {
-  const { status, chain } = await jobOf(market, id);
-  // The contract would accept the call, but nothing would come of it.
-  if (!offable.includes(status)) {
+  const { status, chain } = await fetchJob(market, id);
+  // The contract would accept the call, but it would have no effect.
+  if (!cancellableStatuses.includes(status)) {
     throw new Error(`${id} is ${status}: expected a job without a result, which is not over`);
   }
   if (chain === null) {

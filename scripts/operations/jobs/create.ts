@@ -5,15 +5,15 @@ import { viemAt } from "../../lib/viem.ts";
 import type { Account } from "./account.ts";
 
 /** Does nothing if the contract exists. @param what a name for people, such as "reputation book" */
-export async function create(
+export async function createContract(
   { account, rpc }: { readonly account: Account; readonly rpc: Endpoint },
   what: string,
   { address, data }: Creation,
 ): Promise<void> {
-  const isThere = async (account: `0x${string}`) =>
+  const hasCode = async (account: `0x${string}`) =>
     (await viemAt(rpc).getCode({ address: account })) !== undefined;
-  if (await isThere(address)) return;
-  if (!(await isThere(factory))) {
+  if (await hasCode(address)) return;
+  if (!(await hasCode(factory))) {
     throw new Error(`this chain has no contract at ${factory}: expected the usual factory`);
   }
   await account.send(`create the ${what}`, { to: factory, data });

@@ -1,16 +1,16 @@
-/** Settles a job's money with the members' signatures, which anybody may bring. */
+/** Settles a job's reward with the members' signatures, which anybody may submit. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Market } from "../worker/market.ts";
 import type { Account } from "./account.ts";
-import { claim, creditIn, expire, hasVersion, settle } from "./book.ts";
+import { claim, expire, hasVersion, readCredit, settle } from "./book.ts";
 
-type Shown = {
+type JobFunding = {
   readonly creator: string;
   readonly token: string | null;
   readonly chain: { readonly funding: string; readonly closedIn: string | null } | null;
 };
-export type Settled = {
+export type Settlement = {
   /** The account that is paid: the worker's, or the creator's if it gets the money back. */
   readonly paid: string;
   readonly outcome: "confirmed" | "halved" | "refunded";
@@ -20,7 +20,7 @@ const decidedMsMax = 60_000;
 const pollMs = 500;
 
 /** @throws Error if the cluster has not decided */
-export async function finish(
+export async function settleJob(
   {
     market,
     account,
@@ -33,13 +33,13 @@ export async function finish(
     readonly book: string;
   },
   id: string,
-): Promise<Settled> {
-  const { creator, token, chain } = await market.ask<Shown>("GET /api/v1/jobs/:id", {
+): Promise<Settlement> {
+  const { creator, token, chain } = await market.ask<JobFunding>("GET /api/v1/jobs/:id", {
     params: { id },
   });
   if (chain === null) throw new Error(`${id} has no reward: expected a job funded on the chain`);
-  const place = `${book}/${id.slice(1)}/${chain.funding}`;
-  const proof = await proven(market, `dstack-cluster/jobs/settlements/${place}`);
+  const settlementPath = `${book}/${id.slice(1)}/${chain.funding}`;
+  const proof = await waitForProof(market, `dstack-cluster/jobs/settlements/${settlementPath}`);
   const { held } = JSON.parse(proof) as { held: { value: { base64: string } } | null };
   if (held === null)
     throw new Error(
@@ -47,7 +47,7 @@ export async function finish(
     );
   const text = Buffer.from(held.value.base64, "base64").toString("utf8");
   const { outcome, worker = null } = JSON.parse(text) as {
-    readonly outcome: Settled["outcome"];
+    readonly outcome: Settlement["outcome"];
     readonly worker?: string;
   };
   if (outcome === "halved" && !(await hasVersion(rpc, book))) {
@@ -58,7 +58,7 @@ export async function finish(
       });
     }
     const owed = { whose: creator, token };
-    if ((await creditIn(rpc, book, owed)) > 0n) await claim(account, book, owed);
+    if ((await readCredit(rpc, book, owed)) > 0n) await claim(account, book, owed);
     return { paid: creator, outcome: "refunded" };
   }
   // The job's worker may have settled it first.
@@ -66,13 +66,13 @@ export async function finish(
   const paid = worker ?? creator;
   for (const whose of outcome === "halved" ? [paid, creator] : [paid]) {
     const owed = { whose, token };
-    if ((await creditIn(rpc, book, owed)) > 0n) await claim(account, book, owed);
+    if ((await readCredit(rpc, book, owed)) > 0n) await claim(account, book, owed);
   }
   return { paid, outcome };
 }
 
 /** Members sign the decision some seconds after it was written. */
-async function proven(market: Market, key: string): Promise<string> {
+async function waitForProof(market: Market, key: string): Promise<string> {
   const endMs = Date.now() + decidedMsMax;
   for (;;) {
     const proof = await market.proof(key);

@@ -7,9 +7,9 @@ import { keyIn } from "../../lib/key.ts";
 import { say } from "../../lib/terminal.ts";
 import { findChain, findMembers } from "../../target/find.ts";
 import type { ClusterOptions } from "../../target/options.ts";
-import { contentOf } from "../worker/content.ts";
+import { createContentClient } from "../worker/content.ts";
 import { type Market, openMarket } from "../worker/market.ts";
-import { accountOf, endow } from "./account.ts";
+import { createAccount, fundOnDevelopmentChain } from "./account.ts";
 
 /** Without any of these, the local cluster is meant. */
 export type Place = ClusterOptions & { readonly token?: string };
@@ -18,7 +18,7 @@ export type Where = Place & { readonly key: string };
 const callMsMax = 30_000;
 
 /** Signs nothing that counts, so it neither reads nor makes a key file. */
-export async function openToLook(place: Place) {
+export async function openReadOnly(place: Place) {
   return openWith(place, await findMembers(place), `0x${randomBytes(32).toString("hex")}`);
 }
 
@@ -31,7 +31,7 @@ async function openWith(where: Place, members: readonly string[], privateKey: st
     token: where.token,
     contract: where.contract ?? null,
   });
-  return { market, rpc, content: contentOf(market) };
+  return { market, rpc, content: createContentClient(market) };
 }
 
 /** For signed calls to the cluster, which work while the chain is down. */
@@ -44,8 +44,9 @@ export async function openToSign(where: Where) {
 
 export async function openJobs(where: Where) {
   const { market, rpc, content, privateKey } = await openToSign(where);
-  const account = accountOf(privateKey, rpc);
-  if (await endow(account, rpc)) say(`a development chain: ${account.address} got 10 ether`);
+  const account = createAccount(privateKey, rpc);
+  if (await fundOnDevelopmentChain(account, rpc))
+    say(`a development chain: ${account.address} got 10 ether`);
   const book =
     (await bookFollowedBy(market)) ?? (await findJobAddresses(rpc, market.contract)).jobBook;
   await readVersion(rpc, book, "JobBook");

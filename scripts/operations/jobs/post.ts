@@ -1,6 +1,6 @@
 /**
- * Has a job done for money. The reward goes to the contract first: from then on the cluster knows the job's creator,
- * and takes files and description from that account.
+ * Posts a paid job. The reward goes to the contract first. From then on the cluster knows the job's creator, and
+ * accepts files and a description from that account.
  */
 import { readFile } from "node:fs/promises";
 import * as Hash from "ox/Hash";
@@ -8,7 +8,7 @@ import * as Hex from "ox/Hex";
 import { z } from "zod";
 import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { cidOf } from "../../../node/src/services/content/cid.ts";
+import { computeCid } from "../../../node/src/services/content/cid.ts";
 import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
 import { complete, type Order, order } from "../../../node/src/services/jobs/schema.ts";
 import type { Tier } from "../../../node/src/services/jobs/tiers.ts";
@@ -19,12 +19,12 @@ import { reasonOf } from "../../lib/failure.ts";
 import type { Content } from "../worker/content.ts";
 import type { Market } from "../worker/market.ts";
 import type { Account } from "./account.ts";
-import { bookEvents, feeLimitOf, feeOf, fund } from "./book.ts";
-import { type Key, sealFor } from "./seal.ts";
-import { jobOf } from "./show.ts";
+import { bookEvents, fundJob, readFeeLimit, readJobFee } from "./book.ts";
+import { type SealingKey, verifyKeyAndSeal } from "./seal.ts";
+import { fetchJob } from "./show.ts";
 
 /** What a job runs, and on which workers. */
-export type Work = {
+export type JobSpec = {
   /** A file, or a container's image: name@sha256:…, or sha256:… if workers have it. */
   readonly module?: string;
   readonly image?: string;
@@ -33,7 +33,7 @@ export type Work = {
   readonly command: readonly string[];
   /** From its earliest start to its deadline. */
   readonly hours: number;
-  /** Hours in which the result can be looked at. */
+  /** Hours in which the creator can review the result. */
   readonly review: number;
   readonly replication: number;
   readonly tier: Tier;
@@ -45,7 +45,7 @@ export type Work = {
   readonly env: Env;
 };
 
-export type Wanted = Work & {
+export type JobRequest = JobSpec & {
   /** In wei. */
   readonly reward: bigint;
   /** Jobs that it waits for. */
@@ -55,35 +55,38 @@ export type Wanted = Work & {
   readonly notBefore?: number;
 };
 
-export type Posted = {
+export type PostedJob = {
   readonly id: string;
   readonly inputs: readonly string[];
-  /** Counted from the result on. If the creator says nothing by then, the job is paid. */
+  /** Counted from the submission of the result. If the creator does not respond by then, the job is paid. */
   readonly reviewSeconds: number;
   /** The share of the reward that its worker does not get; null: the chain did not say. */
   readonly feePercent: number | null;
 };
 
-/** @param say is told of each step @throws Error; before anything is paid if the job itself is at fault */
-export async function post(
-  parts: Parts,
-  wanted: Wanted,
-  say: (sentence: string) => void,
-): Promise<Posted> {
-  const files = await filesOf(wanted);
-  const { after, afterState, notBefore } = wanted;
-  await requirePredecessors(parts.market, after ?? []);
+/**
+ * @param log called for each step
+ * @throws Error; before anything is paid if the job itself is invalid
+ */
+export async function postJob(
+  context: JobContext,
+  request: JobRequest,
+  log: (message: string) => void,
+): Promise<PostedJob> {
+  const files = await readJobFiles(request);
+  const { after, afterState, notBefore } = request;
+  await requirePredecessors(context.market, after ?? []);
   const body = {
-    ...(await descriptionOf(parts, wanted, files)),
-    deadline: (notBefore ?? Math.floor(Date.now() / 1_000)) + wanted.hours * 3_600,
+    ...(await buildDescription(context, request, files)),
+    deadline: (notBefore ?? Math.floor(Date.now() / 1_000)) + request.hours * 3_600,
     after,
     afterState,
     notBefore,
   };
-  return await postFunded(parts, { body, reward: wanted.reward, files: files.all }, say);
+  return await postFunded(context, { body, reward: request.reward, files: files.all }, log);
 }
 
-type Funded = {
+type FundedJob = {
   readonly body: Pick<Order, "deadline" | "reviewSeconds"> & { readonly inputs: readonly string[] };
   /** In wei. */
   readonly reward: bigint;
@@ -93,16 +96,16 @@ type Funded = {
 
 /** Funds a job that is described by `body`. @throws UsageError before anything is paid; Error */
 export async function postFunded(
-  parts: Parts,
-  { body, reward, files }: Funded,
-  say: (sentence: string) => void,
-): Promise<Posted> {
-  const { market, account, book } = parts;
+  context: JobContext,
+  { body, reward, files }: FundedJob,
+  log: (message: string) => void,
+): Promise<PostedJob> {
+  const { market, account, book } = context;
   const { deadline, reviewSeconds, inputs } = body;
   const text = sortedJson(body);
   const { error } = complete(order).safeParse(JSON.parse(text));
   if (error !== undefined) throw new UsageError(z.prettifyError(error));
-  await follow(market, book);
+  await followJobBook(market, book);
   const funding = {
     reward,
     deadline,
@@ -110,31 +113,31 @@ export async function postFunded(
     descriptionHash: Hash.keccak256(Hex.fromString(text)),
     inputCid: inputs[0] ?? "",
   };
-  const id = await fund(account, book, funding, await feeLimitOf(parts.rpc, book));
-  // The job is paid for: nothing may fail before that is said.
-  const feePercent = await feeOf(parts.rpc, book, id).catch(() => null);
+  const id = await fundJob(account, book, funding, await readFeeLimit(context.rpc, book));
+  // The job is paid for now: nothing may throw before that is logged.
+  const feePercent = await readJobFee(context.rpc, book, id).catch(() => null);
   const less = feePercent ? `; of the reward, ${feePercent} % are a fee that votes have set` : "";
-  say(`${id}: funded by ${account.address}${less}`);
+  log(`${id}: funded by ${account.address}${less}`);
   try {
-    await untilKnown(market, id);
-    await bring(parts, id, files);
+    await waitUntilKnown(market, id);
+    await uploadFiles(context, id, files);
     const { size } = files;
-    if (size === 1) say("1 file is kept by the members, by its CID");
-    if (size > 1) say(`${size} files are kept by the members, by their CIDs`);
+    if (size === 1) log("1 file is kept by the members, by its CID");
+    if (size > 1) log(`${size} files are kept by the members, by their CIDs`);
     await market.ask("POST /api/v1/jobs/:id/description", { params: { id }, body: body });
   } catch (error) {
-    const wayOut = `"job cancel ${id}" calls it off`;
-    throw new Error(`${id} is funded, and no worker can begin: ${reasonOf(error)}; ${wayOut}`, {
+    const remedy = `"job cancel ${id}" calls it off`;
+    throw new Error(`${id} is funded, and no worker can begin: ${reasonOf(error)}; ${remedy}`, {
       cause: error,
     });
   }
   return { id, inputs, reviewSeconds, feePercent };
 }
 
-/** @throws UsageError for a job that the cluster would not wait for, which it says only once the reward is paid */
+/** @throws UsageError for a predecessor that the cluster would refuse, which it does only after the reward is paid */
 async function requirePredecessors(market: Market, ids: readonly string[]): Promise<void> {
   for (const id of ids) {
-    const { creator, status } = await jobOf(market, id).catch((error: unknown) => {
+    const { creator, status } = await fetchJob(market, id).catch((error: unknown) => {
       throw new UsageError(`--after ${id}: ${reasonOf(error)}`);
     });
     if (creator !== market.address) {
@@ -161,7 +164,7 @@ type Files = {
 };
 
 /** @throws UsageError */
-export async function filesOf({ module: program, inputs: names }: Work): Promise<Files> {
+export async function readJobFiles({ module: program, inputs: names }: JobSpec): Promise<Files> {
   const all = new Map<string, Uint8Array>();
   async function add(option: string, file: string): Promise<string> {
     const bytes = await readFile(file).catch((error: unknown) => {
@@ -175,7 +178,7 @@ export async function filesOf({ module: program, inputs: names }: Work): Promise
       const expected = "expected a module of WebAssembly, such as compilers make for wasm32-wasip1";
       throw new UsageError(`${option} ${file}: ${expected}`);
     }
-    const cid = await cidOf(bytes);
+    const cid = await computeCid(bytes);
     all.set(cid, bytes);
     return cid;
   }
@@ -186,37 +189,46 @@ export async function filesOf({ module: program, inputs: names }: Work): Promise
 }
 
 /** Without a deadline. */
-export async function descriptionOf(
-  { market, rpc }: Pick<Parts, "market" | "rpc">,
-  wanted: Work & Pick<Wanted, "after">,
+export async function buildDescription(
+  { market, rpc }: Pick<JobContext, "market" | "rpc">,
+  request: JobSpec & Pick<JobRequest, "after">,
   { module, inputs }: Files,
 ) {
   const { chainId, contract, address } = market;
   const owner = { chainId, contract, service: "jobs", owner: address } as const;
-  const { cpu, memoryMb, verifiedOnly, network, command, replication, tier } = wanted;
-  const isWithEnv = Object.keys(wanted.env).length > 0;
+  const { cpu, memoryMb, verifiedOnly, network, command, replication, tier } = request;
+  const isWithEnv = Object.keys(request.env).length > 0;
   return {
     ...(isWithEnv && {
-      env: await sealFor(await market.ask<Key>("GET /api/v1/jobs/env-key"), rpc, wanted.env, owner),
+      env: await verifyKeyAndSeal(
+        await market.ask<SealingKey>("GET /api/v1/jobs/env-key"),
+        rpc,
+        request.env,
+        owner,
+      ),
     }),
-    ...(module === null ? { kind: "docker", image: wanted.image } : { kind: "wasm", module }),
+    ...(module === null ? { kind: "docker", image: request.image } : { kind: "wasm", module }),
     // A module gets the names of its inputs as arguments. If some are still to come, the cluster names them all.
-    command: module !== null && command.length === 0 && !wanted.after ? inputs : command,
+    command: module !== null && command.length === 0 && !request.after ? inputs : command,
     inputs,
     requirements: { cpu, memoryMb, verifiedOnly, network },
-    reviewSeconds: wanted.review * 3_600,
+    reviewSeconds: request.review * 3_600,
     replication,
     tier,
   };
 }
 
-async function bring({ market, content }: Parts, id: string, all: Files["all"]): Promise<void> {
-  // The member that gets the files has to know their creator, and may be a moment behind the one that told of the job.
+async function uploadFiles(
+  { market, content }: JobContext,
+  id: string,
+  all: Files["all"],
+): Promise<void> {
+  // The member that gets the files has to know their creator, and may lag behind the member that reported the job.
   await market.raw("GET", `/api/v1/jobs/${id}?consistency=linearizable`, {});
   for (const bytes of all.values()) await content.keep(bytes);
 }
 
-export type Parts = {
+export type JobContext = {
   readonly market: Market;
   readonly content: Content;
   readonly account: Account;
@@ -227,11 +239,11 @@ export type Parts = {
 };
 
 /**
- * Has the members follow the contract, which is needed once for a cluster. Each then reads it by itself.
+ * Makes the members follow the job book, which is needed once per cluster.
  *
- * @throws Error if they follow another one: they would never hear of the job
+ * @throws Error if they follow another one, because they would never see the job
  */
-async function follow(market: Market, address: string): Promise<void> {
+async function followJobBook(market: Market, address: string): Promise<void> {
   const params = { name: "jobbook" };
   try {
     const route = "GET /api/v1/events/sources/:name";
@@ -246,17 +258,17 @@ async function follow(market: Market, address: string): Promise<void> {
     if (error.status === 404) {
       const body = { address, events: bookEvents, startBlock: 0 };
       await market.ask("PUT /api/v1/events/sources/:name", { params, body });
-    } else if (!isForbidden(error) || !(await hasJobsOf(market, address))) throw error;
+    } else if (!isForbidden(error) || !(await isFollowingBook(market, address))) throw error;
   }
 }
 
 const isForbidden = ({ status }: RefusedError): boolean => status === 401 || status === 403;
 
 /** For callers that may not ask for sources: anyone may see the contract's first job. */
-async function hasJobsOf(market: Market, address: string): Promise<boolean> {
-  const given = { params: { id: "c1" } };
+async function isFollowingBook(market: Market, address: string): Promise<boolean> {
+  const options = { params: { id: "c1" } };
   const first = await market
-    .ask<{ readonly chain: { readonly book: string } | null }>("GET /api/v1/jobs/:id", given)
+    .ask<{ readonly chain: { readonly book: string } | null }>("GET /api/v1/jobs/:id", options)
     .catch(() => null);
   return first?.chain?.book === address;
 }
@@ -264,7 +276,7 @@ async function hasJobsOf(market: Market, address: string): Promise<boolean> {
 const knownMsMax = 60_000;
 
 /** Waits until a quorum of members has seen the job on the chain. */
-export async function untilKnown(market: Market, id: string): Promise<void> {
+export async function waitUntilKnown(market: Market, id: string): Promise<void> {
   const endMs = Date.now() + knownMsMax;
   for (;;) {
     try {

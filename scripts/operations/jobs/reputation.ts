@@ -1,13 +1,13 @@
-/** Creates the contract, on any chain, to which the cluster reports how workers did. */
+/** Creates the contract, on any chain, to which the cluster publishes workers' reputations. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findReputationBook } from "../../contracts/reputationBook.ts";
 import { viemAt } from "../../lib/viem.ts";
 import type { Market } from "../worker/market.ts";
-import { type Account, endow } from "./account.ts";
-import { create } from "./create.ts";
+import { type Account, fundOnDevelopmentChain } from "./account.ts";
+import { createContract } from "./create.ts";
 
-export type Created = {
+export type ReputationBook = {
   readonly chainId: number;
   /** The contract's address, for `REPUTATION_BOOK` of the nodes. */
   readonly book: string;
@@ -26,25 +26,25 @@ const pollMs = 200;
  * @param owner may name another writer; by default the account that pays
  */
 export async function createReputationBook(
-  { market, account, rpc }: Parts,
+  { market, account, rpc }: ReputationContext,
   owner: string = account.address,
-): Promise<Created> {
-  const writer = await writerOf(market);
+): Promise<ReputationBook> {
+  const writer = await fetchWriter(market);
   const chainId = await viemAt(rpc).getChainId();
   const creation = await findReputationBook(rpc, { chainId, owner, writer });
-  await create({ account, rpc }, "reputation book", creation);
-  await endow({ address: writer }, rpc);
+  await createContract({ account, rpc }, "reputation book", creation);
+  await fundOnDevelopmentChain({ address: writer }, rpc);
   return { chainId, book: creation.address, writer, owner };
 }
 
-export type Parts = {
+export type ReputationContext = {
   readonly market: Pick<Market, "ask">;
   readonly account: Account;
   readonly rpc: Endpoint;
 };
 
 /** This may take a while: the leader has to ask its enclave first. */
-async function writerOf(market: Parts["market"]): Promise<string> {
+async function fetchWriter(market: ReputationContext["market"]): Promise<string> {
   const endMs = Date.now() + knownMsMax;
   while (Date.now() < endMs) {
     const { wallet } = await market.ask<{ readonly wallet: string | null }>(
@@ -53,5 +53,7 @@ async function writerOf(market: Parts["market"]): Promise<string> {
     if (wallet !== null) return wallet;
     await pause(pollMs);
   }
-  throw new Error("the cluster has not told the wallet that is to write: try again later");
+  throw new Error(
+    "the cluster has not reported the wallet that writes reputations: try again later",
+  );
 }

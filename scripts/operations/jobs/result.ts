@@ -6,13 +6,13 @@ import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import type { Content } from "../worker/content.ts";
 
-type Named = {
+type ResultFiles = {
   readonly result: readonly string[];
   readonly resultNames?: readonly string[] | null;
 };
 
 /** A file keeps its CID as its name if it has no other, or a hidden one: programs obey files such as `.git/config`. */
-export function pathsOf({ result, resultNames }: Named) {
+export function resolveResultPaths({ result, resultNames }: ResultFiles) {
   const names = resultPaths.safeParse(resultNames).data ?? [];
   return result.map((cid, at) => {
     const name = names[at];
@@ -21,22 +21,22 @@ export function pathsOf({ result, resultNames }: Named) {
 }
 
 /** A path from `/output` that could not be written. Its file is there under its CID. */
-export type Unwritten = { readonly path: string; readonly reason: string };
+export type UnwrittenPath = { readonly path: string; readonly reason: string };
 
 /** Writes each file under its CID, and a copy under its path. No path can keep a file from being written. */
 export async function writeResult(
   content: Content,
-  job: Named,
+  job: ResultFiles,
   dir: string,
-): Promise<readonly Unwritten[]> {
+): Promise<readonly UnwrittenPath[]> {
   await makeFolder(dir);
   const { signal } = new AbortController();
   // These come first, because a path may be the CID of another file.
   for (const cid of new Set(job.result)) {
     await writeFile(join(dir, cid), await content.fetch(cid, signal));
   }
-  const unwritten: Unwritten[] = [];
-  for (const { cid, path } of pathsOf(job)) {
+  const unwritten: UnwrittenPath[] = [];
+  for (const { cid, path } of resolveResultPaths(job)) {
     await copyInside(dir, cid, path).catch((error: unknown) => {
       unwritten.push({ path, reason: reasonOf(error) });
     });

@@ -1,26 +1,39 @@
-/** Jobs that run again and again: with a reward as runs that are funded ahead, without one by a schedule. */
-import { calendarOf, nextAfter } from "../../../node/src/services/jobs/calendar.ts";
+/** Recurring jobs. Paid ones are funded ahead, one job per run; unpaid ones run by a schedule. */
+import { nextDueTime, parseCalendar } from "../../../node/src/services/jobs/calendar.ts";
 import type { Schedule } from "../../../node/src/services/jobs/schema.ts";
 import { columns } from "../../lib/columns.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Market } from "../worker/market.ts";
-import { descriptionOf, filesOf, type Parts, post, type Wanted, type Work } from "./post.ts";
+import {
+  buildDescription,
+  type JobContext,
+  type JobRequest,
+  type JobSpec,
+  postJob,
+  readJobFiles,
+} from "./post.ts";
 
 export type Series = { readonly every: string; readonly timeZone: string; readonly times: number };
-export type Scheduled = Omit<Series, "times"> & { readonly name: string; readonly work: Work };
-type Listed = Omit<Schedule, "job" | "timer"> & { readonly name: string };
+export type ScheduleRequest = Omit<Series, "times"> & {
+  readonly name: string;
+  readonly work: JobSpec;
+};
+type ListedSchedule = Omit<Schedule, "job" | "timer"> & { readonly name: string };
 
 /** How long members keep the files that a creator signs for, and those that come with the permission. */
-const keptDays = { signed: 30, permitted: 3_650 };
+const retentionDays = { signed: 30, permitted: 3_650 };
 
-const timeText = (ms: number): string => new Date(ms).toISOString();
+const formatTime = (ms: number): string => new Date(ms).toISOString();
 
 /** @returns in seconds @throws UsageError */
-export function startsOf({ every, timeZone, times }: Series, work: Work): readonly number[] {
-  const calendar = calendarOf(every);
+export function computeStartTimes(
+  { every, timeZone, times }: Series,
+  work: JobSpec,
+): readonly number[] {
+  const calendar = parseCalendar(every);
   const starts: number[] = [];
   for (let afterMs = Date.now(); starts.length < times; ) {
-    const nextMs = calendar && nextAfter(calendar, timeZone, afterMs);
+    const nextMs = calendar && nextDueTime(calendar, timeZone, afterMs);
     if (nextMs === null) throw new UsageError(`--every ${every}: expected a day that exists`);
     requireFilesKept(work, nextMs / 1_000);
     starts.push(nextMs / 1_000);
@@ -30,25 +43,25 @@ export function startsOf({ every, timeZone, times }: Series, work: Work): readon
 }
 
 /** @throws UsageError if the job's files would be gone before its deadline */
-export function requireFilesKept({ module, inputs, hours }: Work, start: number): void {
+export function requireFilesKept({ module, inputs, hours }: JobSpec, start: number): void {
   const endMs = (start + hours * 3_600) * 1_000;
   const hasFiles = module !== undefined || inputs.length > 0;
-  if (!hasFiles || endMs <= Date.now() + keptDays.signed * 86_400_000) return;
+  if (!hasFiles || endMs <= Date.now() + retentionDays.signed * 86_400_000) return;
   throw new UsageError(
-    `members keep a job's files for ${keptDays.signed} days: expected a deadline by then, got ${timeText(endMs)}`,
+    `members keep a job's files for ${retentionDays.signed} days: expected a deadline by then, got ${formatTime(endMs)}`,
   );
 }
 
 export async function postSeries(
-  parts: Parts,
-  wanted: Wanted,
+  parts: JobContext,
+  wanted: JobRequest,
   starts: readonly number[],
-  say: (sentence: string) => void,
+  log: (message: string) => void,
 ) {
   const jobs = [];
   for (const notBefore of starts) {
-    const posted = await post(parts, { ...wanted, notBefore }, say);
-    say(`${posted.id} waits until ${timeText(notBefore * 1_000)}`);
+    const posted = await postJob(parts, { ...wanted, notBefore }, log);
+    log(`${posted.id} waits until ${formatTime(notBefore * 1_000)}`);
     jobs.push({ ...posted, notBefore });
   }
   const text = "Each run is a job of its own, to confirm, cancel and settle.";
@@ -56,26 +69,26 @@ export async function postSeries(
 }
 
 export async function schedule(
-  parts: Pick<Parts, "market" | "rpc">,
-  { name, every, timeZone, work }: Scheduled,
+  parts: Pick<JobContext, "market" | "rpc">,
+  { name, every, timeZone, work }: ScheduleRequest,
 ) {
   const { market } = parts;
-  const files = await filesOf(work);
+  const files = await readJobFiles(work);
   for (const body of files.all.values()) {
-    await market.raw("POST", `/api/v1/content?days=${keptDays.permitted}`, { body });
+    await market.raw("POST", `/api/v1/content?days=${retentionDays.permitted}`, { body });
   }
-  const job = await descriptionOf(parts, work, files);
+  const job = await buildDescription(parts, work, files);
   const body = { when: every, timeZone, withinSeconds: work.hours * 3_600, job };
-  const stored = await market.speak<Listed>("PUT /api/v1/schedules/:name", body, { name });
-  return { document: stored, text: `${name} runs next at ${timeText(stored.nextMs ?? 0)}.` };
+  const stored = await market.speak<ListedSchedule>("PUT /api/v1/schedules/:name", body, { name });
+  return { document: stored, text: `${name} runs next at ${formatTime(stored.nextMs ?? 0)}.` };
 }
 
 export async function listSchedules(market: Pick<Market, "ask">) {
-  const schedules = await market.ask<readonly Listed[]>("GET /api/v1/schedules");
+  const schedules = await market.ask<readonly ListedSchedule[]>("GET /api/v1/schedules");
   const rows = schedules.map(({ name, when, timeZone, nextMs, lastJob, runs, skipped }) => [
     name,
     `${when} (${timeZone})`,
-    nextMs === null ? "never" : timeText(nextMs),
+    nextMs === null ? "never" : formatTime(nextMs),
     lastJob ?? "none",
     String(runs),
     String(skipped),

@@ -5,12 +5,12 @@ import { memberWord } from "../../../node/src/framework/memberWord.ts";
 import { type Env, type Owner, sealEnv, wordOnKey } from "../../../node/src/services/sealedEnv.ts";
 import { readRoster } from "../receipts/roster.ts";
 
-/** The answer of `GET /api/v1/jobs/env-key`. */
-export type Key = { readonly publicKey: string; readonly signature: string };
+/** The response of `GET /api/v1/jobs/env-key`. */
+export type SealingKey = { readonly publicKey: string; readonly signature: string };
 
-/** @throws (by rejecting) Error if no member of the contract vouches for the key */
-export async function sealFor(
-  { publicKey, signature }: Key,
+/** Rejects with an Error if no member of the contract has signed the key. */
+export async function verifyKeyAndSeal(
+  { publicKey, signature }: SealingKey,
   rpc: Endpoint,
   env: Env,
   owner: Owner,

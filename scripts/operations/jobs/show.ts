@@ -7,10 +7,10 @@ import { attemptsMax } from "../../../node/src/services/jobs/lifecycle.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Content } from "../worker/content.ts";
 import type { Market } from "../worker/market.ts";
-import { feeOf } from "./book.ts";
-import { pathsOf, type Unwritten, writeResult } from "./result.ts";
+import { readJobFee } from "./book.ts";
+import { resolveResultPaths, type UnwrittenPath, writeResult } from "./result.ts";
 
-export type Shown = {
+export type JobView = {
   readonly id: string;
   readonly status: string;
   readonly creator: string;
@@ -35,61 +35,61 @@ export type Shown = {
   readonly afterState?: string;
   readonly notBefore?: number | null;
   readonly lastError: string | null;
-  /** Workers that have failed at it, or fallen silent. */
+  /** Workers that have failed at it, or stopped responding. */
   readonly failedBy?: readonly string[];
   readonly disputeReason: string | null;
   /** `book`: the contract that has its money; `closedIn`: the transaction that paid it out, or null. */
   readonly chain: { readonly book: string; readonly closedIn: string | null } | null;
 };
-export type Looked = Shown & {
+export type JobDetails = JobView & {
   /** The job's output; null: not known. */
   readonly output: string | null;
   /** The fee in percent of everything that the creator paid; null: the chain does not say. */
   readonly feePercent: number | null;
   /** Paths that `--dir` left out; absent if there are none. */
-  readonly unwritten?: readonly Unwritten[];
+  readonly unwritten?: readonly UnwrittenPath[];
 };
 
-export const jobOf = (market: Pick<Market, "ask">, id: string): Promise<Shown> =>
-  market.ask<Shown>("GET /api/v1/jobs/:id", { params: { id } });
+export const fetchJob = (market: Pick<Market, "ask">, id: string): Promise<JobView> =>
+  market.ask<JobView>("GET /api/v1/jobs/:id", { params: { id } });
 
 /** null if no result was submitted with its output. */
-export function outputOf(market: Pick<Market, "ask">, id: string): Promise<string | null> {
+export function fetchOutput(market: Pick<Market, "ask">, id: string): Promise<string | null> {
   return market
     .ask<{ readonly output: string }>("GET /api/v1/jobs/:id/output", { params: { id } })
-    .then((answer) => answer.output)
+    .then((response) => response.output)
     .catch((error: unknown) => {
       if (error instanceof RefusedError && error.status === 404) return null;
       throw error;
     });
 }
 
-type Looking = {
+type InspectContext = {
   readonly market: Pick<Market, "ask">;
   readonly content: Content;
   readonly rpc: Endpoint;
 };
 
 /** @param dir folder for the files of the result; without it, none are written */
-export async function look(
-  { market, content, rpc }: Looking,
+export async function inspectJob(
+  { market, content, rpc }: InspectContext,
   { id, dir, byCid }: { readonly id: string; readonly dir?: string; readonly byCid?: boolean },
-): Promise<Looked> {
-  const job = await jobOf(market, id);
-  const output = await outputOf(market, id);
+): Promise<JobDetails> {
+  const job = await fetchJob(market, id);
+  const output = await fetchOutput(market, id);
   const files = byCid ? { result: job.result } : job;
   const unwritten = dir === undefined ? [] : await writeResult(content, files, dir);
   const { chain } = job;
-  const feePercent = chain === null ? 0 : await feeOf(rpc, chain.book, id).catch(() => null);
+  const feePercent = chain === null ? 0 : await readJobFee(rpc, chain.book, id).catch(() => null);
   return { ...job, output, feePercent, ...(unwritten.length > 0 && { unwritten }) };
 }
 
-export function textOf(job: Looked): string {
+export function formatJob(job: JobDetails): string {
   const { id, status, worker, progress, reward, token, feePercent } = job;
   const { lastError, disputeReason, output, unwritten = [] } = job;
   const paid = token === null ? Value.formatEther(BigInt(reward)) : `${reward} of ${token}`;
   const rows: readonly (readonly [string, string | null])[] = [
-    ["state", `${status}: ${nextOf(job)}`],
+    ["state", `${status}: ${formatNextStep(job)}`],
     ["worker", worker],
     ["progress", `${progress} %`],
     [
@@ -98,7 +98,7 @@ export function textOf(job: Looked): string {
     ],
     ["last error", lastError],
     ["dispute", disputeReason],
-    ...pathsOf(job).map(
+    ...resolveResultPaths(job).map(
       ({ cid, path }) => ["result", path === cid ? cid : `${cid}  ${path}`] as const,
     ),
     ...unwritten.map(({ path, reason }) => ["only by CID", `${path}: ${reason}`] as const),
@@ -108,13 +108,13 @@ export function textOf(job: Looked): string {
   return [id, ...columns(known), ...printed].join("\n");
 }
 
-function awaitedBy({ after = [], afterState, notBefore }: Shown): string {
+function formatDependencies({ after = [], afterState, notBefore }: JobView): string {
   const jobs = after.length === 0 ? [] : [`for ${after.join(", ")} to be ${afterState}`];
   const time = notBefore ? [`until ${new Date(notBefore * 1_000).toISOString()}`] : [];
   return [...jobs, ...time].join(" and ");
 }
 
-function nextOf(job: Shown): string {
+function formatNextStep(job: JobView): string {
   const { id, kind, status, endsAt, chain, failedBy = [] } = job;
   // A creator can name a deadline that no calendar has.
   const until = endsAt > 8.64e12 ? "for ever" : `until ${new Date(endsAt * 1_000).toISOString()}`;
@@ -123,9 +123,10 @@ function nextOf(job: Shown): string {
       if (kind === null) {
         return `it has no description yet, so no worker can begin; "job cancel ${id}" calls it off`;
       }
-      if (job.isPostponed) return `it waits ${awaitedBy(job)}, and can be handed in ${until}`;
-      const turnsOf = (worker: string) => failedBy.filter((each) => each === worker).length;
-      const out = [...new Set(failedBy)].filter((worker) => turnsOf(worker) >= attemptsMax);
+      if (job.isPostponed)
+        return `it waits ${formatDependencies(job)}, and can be handed in ${until}`;
+      const countAttempts = (worker: string) => failedBy.filter((each) => each === worker).length;
+      const out = [...new Set(failedBy)].filter((worker) => countAttempts(worker) >= attemptsMax);
       const other = out.length === 0 ? "" : ` other than ${out.join(", ")}`;
       return `it waits for a worker${other}, and can be handed in ${until}`;
     }

@@ -1,7 +1,7 @@
 /** Reads a store's users and roles as the list of calls that would create them. */
-import { provesItself } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { isSelfAuthenticating } from "../../../node/src/stateMachine/etcd/rights.ts";
 import type { Cluster } from "./cluster.ts";
-import { nameOf } from "./keys.ts";
+import { decodeKey } from "./keys.ts";
 
 export type Grant = {
   /** For people. */
@@ -38,18 +38,18 @@ export async function readAccess(store: Store): Promise<Access> {
     // The role `root` may do everything, whether it is listed or not.
     if (name === root) continue;
     grants.push({ text: `role ${name}`, path: "auth/role/add", body: { name } });
-    const { perm: held = [] } = (await ask("auth/role/get", { role: name })) as {
+    const { perm: permissions = [] } = (await ask("auth/role/get", { role: name })) as {
       perm?: Permission[];
     };
-    for (const perm of held) {
-      const text = `role ${name} may ${perm.permType ?? "READ"} ${nameOf({ key: perm.key ?? "" })}`;
+    for (const perm of permissions) {
+      const text = `role ${name} may ${perm.permType ?? "READ"} ${decodeKey({ key: perm.key ?? "" })}`;
       grants.push({ text, path: "auth/role/grant", body: { name, perm } });
     }
   }
   for (const name of users) {
     const body = { name, options: { no_password: true } };
     grants.push({ text: `user ${name}`, path: "auth/user/add", body });
-    for (const role of await storedRolesOf(store, name)) {
+    for (const role of await readStoredRoles(store, name)) {
       const text = `user ${name} has role ${role}`;
       grants.push({ text, path: "auth/user/grant", body: { user: name, role } });
     }
@@ -59,25 +59,25 @@ export async function readAccess(store: Store): Promise<Access> {
 
 /** The grants of `wanted` that `present` lacks. */
 export function missingGrants(wanted: Access, present: Access): readonly Grant[] {
-  const idOf = ({ path, body }: Grant) => JSON.stringify([path, body]);
-  const ids = new Set(present.grants.map(idOf));
-  return wanted.grants.filter((grant) => !ids.has(idOf(grant)));
+  const grantKey = ({ path, body }: Grant) => JSON.stringify([path, body]);
+  const ids = new Set(present.grants.map(grantKey));
+  return wanted.grants.filter((grant) => !ids.has(grantKey(grant)));
 }
 
 /** Users that sign in with a password or a certificate; the store does not tell which. */
 export function passwordUsers({ users }: Access): readonly string[] {
-  return users.filter((name) => !provesItself(name));
+  return users.filter((name) => !isSelfAuthenticating(name));
 }
 
 /**
  * The API adds the roles that the contract gives to its owner and to workloads. They must not be copied: stored in the
  * new cluster, they would outlast a change of owner or `workload --remove`.
  */
-async function storedRolesOf({ etcd, owner, workloads }: Store, name: string): Promise<string[]> {
+async function readStoredRoles({ etcd, owner, workloads }: Store, name: string): Promise<string[]> {
   const { roles = [] } = (await etcd.ask("auth/user/get", { name })) as { roles?: string[] };
   const user = name.toLowerCase();
-  const given = workloads.filter((each) => each.user === user).map(({ role }) => role);
-  for (const role of user === owner ? [root] : given) {
+  const chainRoles = workloads.filter((each) => each.user === user).map(({ role }) => role);
+  for (const role of user === owner ? [root] : chainRoles) {
     if (roles.includes(role)) roles.splice(roles.lastIndexOf(role), 1);
   }
   return [...new Set(roles)];

@@ -47,7 +47,7 @@ const callMsMax = 30_000;
  * @param side the option that names this cluster, for messages
  * @throws UsageError if it is no cluster of that chain, or the caller is not its root
  */
-export async function openCluster(place: Place, side: "from" | "to"): Promise<Cluster> {
+export async function openCluster(place: ClusterAccess, side: "from" | "to"): Promise<Cluster> {
   const { url, rpcUrl, password } = place;
   const { id: chainId = null, contract: named = null } =
     (await call<Status>(url, "/status", {}))?.chain ?? {};
@@ -97,7 +97,7 @@ export async function openCluster(place: Place, side: "from" | "to"): Promise<Cl
   };
 }
 
-export function sourceOf(cluster: Cluster, name: string): Promise<Source | null> {
+export function fetchSource(cluster: Cluster, name: string): Promise<Source | null> {
   return cluster.get<Source>(`/api/v1/events/sources/${name}`);
 }
 
@@ -116,7 +116,7 @@ export async function isSameChain(one: Cluster, other: Cluster): Promise<boolean
   return first === undefined || second === undefined || first === second;
 }
 
-async function signIn({ url, token, password }: Place, side: string) {
+async function signIn({ url, token, password }: ClusterAccess, side: string) {
   const anonymous = await openEtcd({ url, user: null, pin: null });
   const { enabled } = await anonymous.ask("auth/status", {}).finally(anonymous.close);
   const hasPermissions = enabled === true;
@@ -151,7 +151,7 @@ async function call<Answer>(url: string, path: string, init: RequestInit): Promi
 }
 
 /** How to reach one of the two clusters. */
-export type Place = {
+export type ClusterAccess = {
   readonly url: string;
   readonly rpcUrl: string;
   readonly token: string | undefined;

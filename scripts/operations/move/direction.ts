@@ -5,7 +5,7 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { UsageError } from "../../lib/command.ts";
 import { viemAt } from "../../lib/viem.ts";
 import type { Cluster } from "./cluster.ts";
-import { isClientKey, type Keys } from "./keys.ts";
+import { isClientKey, type KeyInventory } from "./keys.ts";
 
 const ownerSet = AbiEvent.fromAbi(membershipAbi, "OwnershipTransferred");
 
@@ -16,36 +16,36 @@ export async function requireNewerTarget(
   sharesChain: boolean,
 ): Promise<void> {
   if (next.version < old.version || (sharesChain && (await isCreatedBefore(next, old)))) {
-    throw swapped(`the contract of ${next.url} is older than that of ${old.url}`);
+    throw swappedError(`the contract of ${next.url} is older than that of ${old.url}`);
   }
 }
 
 /** @throws UsageError */
-export function requireKeysAtSource(wanted: Keys, present: Keys): void {
+export function requireKeysAtSource(wanted: KeyInventory, present: KeyInventory): void {
   if (!wanted.carried.some(isClientKey) && present.carried.some(isClientKey)) {
-    throw swapped("only the cluster in --to has keys of clients");
+    throw swappedError("only the cluster in --to has keys of clients");
   }
 }
 
-export function swapped(sign: string): UsageError {
+export function swappedError(symptom: string): UsageError {
   return new UsageError(
-    `${sign}: expected the old cluster in --from, and the new one in --to. To copy in this direction, use \`store save\` and \`store restore\``,
+    `${symptom}: expected the old cluster in --from, and the new one in --to. To copy in this direction, use \`store save\` and \`store restore\``,
   );
 }
 
-/** Endpoints may limit searches for events, or lack old states. If one does both, the answer is false. */
+/** Endpoints may limit searches for events, or lack old states. If one does both, the result is false. */
 async function isCreatedBefore(one: Cluster, other: Cluster): Promise<boolean> {
   const [first, second] = await Promise.all(
     [one, other].map((cluster) =>
-      creationByEvent(cluster)
-        .catch(() => creationByCode(cluster))
+      findCreationBlockByEvent(cluster)
+        .catch(() => findCreationBlockByCode(cluster))
         .catch(() => null),
     ),
   );
   return typeof first === "bigint" && typeof second === "bigint" && first < second;
 }
 
-async function creationByEvent({ rpc, contract }: Cluster): Promise<bigint> {
+async function findCreationBlockByEvent({ rpc, contract }: Cluster): Promise<bigint> {
   const [created] = await viemAt(rpc).getLogs({
     address: contract as Address,
     event: ownerSet,
@@ -56,7 +56,7 @@ async function creationByEvent({ rpc, contract }: Cluster): Promise<bigint> {
   return created.blockNumber;
 }
 
-async function creationByCode({ rpc, contract }: Cluster): Promise<bigint> {
+async function findCreationBlockByCode({ rpc, contract }: Cluster): Promise<bigint> {
   const { getBlock, getCode } = viemAt(rpc);
   let [least, most] = [0n, (await getBlock()).number];
   while (least < most) {

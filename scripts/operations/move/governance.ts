@@ -8,7 +8,7 @@ import { clusterStakingAbi } from "../../../node/src/chain/abi/governance.abi.ts
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { readVersion } from "../../contracts/version.ts";
 import { nullIfLacking, viemAt } from "../../lib/viem.ts";
-import { type Cluster, type Source, sourceOf } from "./cluster.ts";
+import { type Cluster, fetchSource, type Source } from "./cluster.ts";
 
 export type Governance = {
   /** Whether the new cluster takes it over. It does not if it follows another one, or is on another chain. */
@@ -35,7 +35,10 @@ export async function planGovernance(
   next: Cluster,
   isSameChain: boolean,
 ): Promise<Plan> {
-  const [wanted, present] = await Promise.all([sourcesOf(old), sourcesOf(next)]);
+  const [wanted, present] = await Promise.all([
+    fetchGovernanceSources(old),
+    fetchGovernanceSources(next),
+  ]);
   const [staking, timelock] = [wanted.get("staking")?.address, wanted.get("timelock")?.address];
   if (staking === undefined || timelock === undefined)
     return { governance: null, missing: new Map() };
@@ -55,21 +58,25 @@ export async function planGovernance(
 }
 
 /** A timelock that owns the contract or was offered it, as by `deploy --governed`; null: there is none. */
-export async function timelockBehind({ rpc, contract, owner }: Cluster): Promise<string | null> {
+export async function findOwningTimelock({
+  rpc,
+  contract,
+  owner,
+}: Cluster): Promise<string | null> {
   const { readContract } = viemAt(rpc);
   const membership = { address: contract as Address, abi: membershipAbi };
   const offered = await readContract({ ...membership, functionName: "pendingOwner" });
   for (const address of [owner as Address, offered]) {
-    const asked = readContract({ address, abi: timelockAbi, functionName: "getMinDelay" });
-    if ((await asked.catch(nullIfLacking)) !== null) return address.toLowerCase();
+    const call = readContract({ address, abi: timelockAbi, functionName: "getMinDelay" });
+    if ((await call.catch(nullIfLacking)) !== null) return address.toLowerCase();
   }
   return null;
 }
 
-async function sourcesOf(cluster: Cluster): Promise<ReadonlyMap<string, Source>> {
+async function fetchGovernanceSources(cluster: Cluster): Promise<ReadonlyMap<string, Source>> {
   const found = new Map<string, Source>();
   for (const name of names) {
-    const source = await sourceOf(cluster, name);
+    const source = await fetchSource(cluster, name);
     if (source !== null) found.set(name, source);
   }
   return found;

@@ -7,20 +7,23 @@ import { services } from "../../../node/src/services/registry.ts";
 import { errors } from "../../../node/src/stateMachine/etcd/errors.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import type { Etcd } from "../store/etcd.ts";
-import type { Saved, SavedKeys } from "../store/file.ts";
+import type { SavedKey, SavedKeys } from "../store/file.ts";
 import { servicesPrefix } from "../store/leftOut.ts";
 import { restoreKeys } from "../store/restore.ts";
 import { readKeys } from "../store/save.ts";
 
 /** The values of services are kept, as they are in the nodes' memory too. */
-type Listed = Omit<Saved, "value"> & { readonly valueHash: string; readonly value: string | null };
+type ListedKey = Omit<SavedKey, "value"> & {
+  readonly valueHash: string;
+  readonly value: string | null;
+};
 
-export type Keys = {
-  readonly carried: readonly Listed[];
-  /** Has taken the carried keys and their values. */
+export type KeyInventory = {
+  readonly carried: readonly ListedKey[];
+  /** The running hash of the carried keys and their values. */
   readonly hash: Hash;
-  /** These stay behind. */
-  readonly leased: readonly Listed[];
+  /** Keys with a lease, which are not copied. */
+  readonly leased: readonly ListedKey[];
   /** The store's revision when the reading began. */
   readonly revision: string;
   /** The built-in services whose data stay behind. */
@@ -32,7 +35,7 @@ export const recordKey = `${servicesPrefix}move`;
 
 /** The data of the other built-in services depend on the old contract, its members or its app's keys. */
 const carriedServices = ["counter", "flags"];
-const staying = new Set([
+const skippedServices = new Set([
   ...services.map(({ name }) => name).filter((name) => !carriedServices.includes(name)),
   // Nonces belong to signatures that name the old contract.
   "nonces",
@@ -41,33 +44,33 @@ const staying = new Set([
 /** etcd's limit for a transaction. */
 const operationsMax = 128;
 
-export async function readCarried(etcd: Etcd): Promise<Keys> {
-  const carried: Listed[] = [];
-  const ofAll = createHash("sha256");
+export async function readCarried(etcd: Etcd): Promise<KeyInventory> {
+  const carried: ListedKey[] = [];
+  const totalHash = createHash("sha256");
   const left = new Set<string>();
-  const leased: Listed[] = [];
+  const leased: ListedKey[] = [];
   let revision = "";
   for (const prefix of ["", servicesPrefix]) {
     const read = await readKeys(etcd, prefix);
     revision ||= read.revision;
     for await (const saved of read.keys) {
-      const [, service = ""] = prefix === "" ? [] : nameOf(saved).split("/");
+      const [, service = ""] = prefix === "" ? [] : decodeKey(saved).split("/");
       const { key, value, lease } = saved;
       const valueHash = hash("sha256", value, "base64");
       const listed = { ...saved, valueHash, value: prefix === "" ? null : value };
-      if (staying.has(service)) left.add(service);
+      if (skippedServices.has(service)) left.add(service);
       else if (lease !== undefined) leased.push(listed);
       else {
         carried.push(listed);
-        ofAll.update(`${key} ${value}\n`);
+        totalHash.update(`${key} ${value}\n`);
       }
     }
   }
-  return { carried, hash: ofAll, leased, revision, services: left };
+  return { carried, hash: totalHash, leased, revision, services: left };
 }
 
 /** @throws Error if the store has compacted that revision */
-export function readCarriedAt(etcd: Etcd, revision: string): Promise<Keys> {
+export function readCarriedAt(etcd: Etcd, revision: string): Promise<KeyInventory> {
   return readCarried(atRevision(etcd, revision));
 }
 
@@ -75,8 +78,11 @@ function atRevision(etcd: Etcd, revision: string): Etcd {
   return { ...etcd, ask: (path, body) => etcd.ask(path, { ...body, revision }) };
 }
 
-/** The target's keys that a copy concerns: those without a lease, and those whose name it needs. */
-export function concerned(present: Keys, wanted: Keys): readonly Listed[] {
+/** The target's keys that a copy affects: those without a lease, and those that it will write. */
+export function findAffectedKeys(
+  present: KeyInventory,
+  wanted: KeyInventory,
+): readonly ListedKey[] {
   const needed = new Set(wanted.carried.map(({ key }) => key));
   return [...present.carried, ...present.leased.filter(({ key }) => needed.has(key))];
 }
@@ -85,33 +91,38 @@ export function concerned(present: Keys, wanted: Keys): readonly Listed[] {
 export type Losses = { readonly deleted: readonly string[]; readonly replaced: readonly string[] };
 
 /** @param guarded tables that are left as they are */
-export function lossesOf(
-  present: readonly Listed[],
-  wanted: readonly Listed[],
+export function findLosses(
+  present: readonly ListedKey[],
+  wanted: readonly ListedKey[],
   guarded: readonly string[] = [],
 ): Losses {
   const needed = new Set(wanted.map(({ key }) => key));
-  const lost = differing(present, wanted).filter((each) => !guarded.includes(tableOf(each)));
+  const lost = findDiffering(present, wanted).filter((each) => !guarded.includes(findTable(each)));
   return {
-    deleted: lost.filter(({ key }) => !needed.has(key)).map(nameOf),
-    replaced: lost.filter(({ key }) => needed.has(key)).map(nameOf),
+    deleted: lost.filter(({ key }) => !needed.has(key)).map(decodeKey),
+    replaced: lost.filter(({ key }) => needed.has(key)).map(decodeKey),
   };
 }
 
 /** The names of the keys that were added, changed or deleted. */
 export function changedKeys(
-  { carried: before }: Keys,
-  { carried: after }: Keys,
+  { carried: before }: KeyInventory,
+  { carried: after }: KeyInventory,
 ): readonly string[] {
-  return [...new Set([...differing(after, before), ...differing(before, after)].map(nameOf))];
+  return [
+    ...new Set([...findDiffering(after, before), ...findDiffering(before, after)].map(decodeKey)),
+  ];
 }
 
-export function isClientKey(saved: Listed): boolean {
-  return tableOf(saved) === "";
+export function isClientKey(saved: ListedKey): boolean {
+  return findTable(saved) === "";
 }
 
 /** The keys that `present` has with a lease or another value than `wanted`, or that `wanted` lacks. */
-function differing(present: readonly Listed[], wanted: readonly Listed[]): readonly Listed[] {
+function findDiffering(
+  present: readonly ListedKey[],
+  wanted: readonly ListedKey[],
+): readonly ListedKey[] {
   const values = new Map(wanted.map(({ key, valueHash }) => [key, valueHash]));
   return present.filter(
     ({ key, valueHash, lease }) => lease !== undefined || values.get(key) !== valueHash,
@@ -128,18 +139,18 @@ function differing(present: readonly Listed[], wanted: readonly Listed[]): reado
  */
 export async function copyKeys(
   etcd: Etcd,
-  source: { readonly etcd: Etcd; readonly keys: Keys },
-  present: readonly Listed[],
+  source: { readonly etcd: Etcd; readonly keys: KeyInventory },
+  present: readonly ListedKey[],
 ): Promise<readonly string[]> {
   const { carried: wanted, revision } = source.keys;
   const old = atRevision(source.etcd, revision);
   const wantedKeys = new Set(wanted.map(({ key }) => key));
-  const lasting = present.filter(({ lease }) => lease === undefined);
-  const toPut = Map.groupBy(differing(wanted, lasting), tableOf);
-  // A leased key goes even if it has the right value: otherwise it would end with its lease.
+  const unleased = present.filter(({ lease }) => lease === undefined);
+  const toPut = Map.groupBy(findDiffering(wanted, unleased), findTable);
+  // A leased key is deleted even if it has the right value: otherwise it would expire with its lease.
   const toDelete = Map.groupBy(
     present.filter(({ key, lease }) => lease !== undefined || !wantedKeys.has(key)),
-    tableOf,
+    findTable,
   );
   const guarded: string[] = [];
   for (const table of new Set([...toPut.keys(), ...toDelete.keys()])) {
@@ -154,7 +165,10 @@ export async function copyKeys(
   return guarded;
 }
 
-function withValues(keys: readonly Listed[], old: Etcd): SavedKeys & { readonly length: number } {
+function withValues(
+  keys: readonly ListedKey[],
+  old: Etcd,
+): SavedKeys & { readonly length: number } {
   return {
     length: keys.length,
     async *[Symbol.asyncIterator]() {
@@ -171,17 +185,17 @@ function withValues(keys: readonly Listed[], old: Etcd): SavedKeys & { readonly 
   };
 }
 
-export function nameOf({ key }: Pick<Saved, "key">): string {
+export function decodeKey({ key }: Pick<SavedKey, "key">): string {
   return Buffer.from(key, "base64").toString();
 }
 
 /** Such as `dstack-cluster/desks/bookings`; "" for the keys of clients. */
-function tableOf(saved: Listed): string {
-  const name = nameOf(saved);
+function findTable(saved: ListedKey): string {
+  const name = decodeKey(saved);
   return name.startsWith(servicesPrefix) ? name.split("/", 3).join("/") : "";
 }
 
-async function deleteKeys({ ask }: Etcd, keys: readonly Listed[]): Promise<void> {
+async function deleteKeys({ ask }: Etcd, keys: readonly ListedKey[]): Promise<void> {
   for (let at = 0; at < keys.length; at += operationsMax) {
     const some = keys.slice(at, at + operationsMax);
     await ask("kv/txn", { success: some.map(({ key }) => ({ request_delete_range: { key } })) });

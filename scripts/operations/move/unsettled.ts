@@ -4,11 +4,11 @@
  */
 import type { Address } from "viem";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
-import { isGoingOn, type Phase } from "../../../node/src/services/governance/phases.ts";
+import { isOpen, type Phase } from "../../../node/src/services/governance/phases.ts";
 import { findJobAddresses } from "../../contracts/jobBook.ts";
 import { readVersion } from "../../contracts/version.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { type Cluster, sourceOf } from "./cluster.ts";
+import { type Cluster, fetchSource } from "./cluster.ts";
 
 export type Unsettled = {
   /** Jobs whose rewards are still in a job book, by their ids in the cluster. */
@@ -26,7 +26,7 @@ const callsAtOnce = 20n;
 
 export async function findUnsettled(old: Cluster): Promise<Unsettled> {
   const { jobBook } = await findJobAddresses(old.rpc, old.contract);
-  const books = new Set([jobBook, (await sourceOf(old, "jobbook"))?.address ?? jobBook]);
+  const books = new Set([jobBook, (await fetchSource(old, "jobbook"))?.address ?? jobBook]);
   const jobs: string[] = [];
   for (const book of books) jobs.push(...(await unpaidJobs(old, book)));
   return { jobs, proposals: await openProposals(old, [old.contract, ...books]) };
@@ -59,7 +59,7 @@ async function openProposals(
   const path = "/api/v1/governance/proposals";
   const listed = (await old.get<readonly Proposal[]>(path)) ?? [];
   const found: string[] = [];
-  for (const { id } of listed.filter(({ phase }) => isGoingOn(phase))) {
+  for (const { id } of listed.filter(({ phase }) => isOpen(phase))) {
     const { calls = [] } = (await old.get<Proposal>(`${path}/${id}`)) ?? {};
     const text = calls
       .map(({ to, data }) => `${to} ${data}`)

@@ -3,7 +3,7 @@
  * contract's roster signed it. Step by step and offline.
  *
  * Safety assumes: the roster is the contract's, and keccak-256 and secp256k1 hold. The list of
- * signers is compared with the signatures, never believed.
+ * signers is compared with the signatures, never trusted.
  */
 import { createCheckpointSignerRecoverer } from "../../../node/src/chain/signed/checkpointTypedData.ts";
 import type { Checkpoint } from "../../../node/src/consensus/checkpoints/checkpoint.ts";
@@ -18,34 +18,40 @@ import type { SavedRoster } from "./roster.ts";
  * `ignored`: a valid signature by somebody who is not on the roster or was revoked. It does not
  * count, and does no harm: members come and go.
  */
-export type Result = "ok" | "failed" | "ignored";
-export type StepTaken = {
+export type StepResult = "ok" | "failed" | "ignored";
+export type VerificationStep = {
   readonly step: string;
-  readonly result: Result;
+  readonly result: StepResult;
   readonly detail: string;
 };
 
 /** The result of the steps; `certified` is null if the format is not as expected. */
-export type Judged = {
+export type CertificateVerdict = {
   /** True when no step failed. */
   readonly holds: boolean;
-  readonly steps: readonly StepTaken[];
+  readonly steps: readonly VerificationStep[];
   readonly certified: Certified | null;
 };
 
-export function judged(steps: readonly StepTaken[], certified: Certified | null): Judged {
+export function toVerdict(
+  steps: readonly VerificationStep[],
+  certified: Certified | null,
+): CertificateVerdict {
   return { holds: steps.every(({ result }) => result !== "failed"), steps, certified };
 }
 
 /** Adds a step that was taken elsewhere. */
-export function withStep<Verdict extends Judged>(verdict: Verdict, step: StepTaken): Verdict {
-  return { ...verdict, ...judged([...verdict.steps, step], verdict.certified) };
+export function withStep<Verdict extends CertificateVerdict>(
+  verdict: Verdict,
+  step: VerificationStep,
+): Verdict {
+  return { ...verdict, ...toVerdict([...verdict.steps, step], verdict.certified) };
 }
 
 export async function checkCertificate(
   certified: Certified,
   roster: SavedRoster,
-): Promise<readonly StepTaken[]> {
+): Promise<readonly VerificationStep[]> {
   const signatures = await Promise.all(
     certified.signatures.map((signature) => checkSignature(certified, signature, roster)),
   );
@@ -53,7 +59,10 @@ export async function checkCertificate(
   return [...signatures, checkQuorum(counted, roster), checkBeginning(certified, roster)];
 }
 
-export function checkCluster({ chainId, contract }: Certified, roster: SavedRoster): StepTaken {
+export function checkCluster(
+  { chainId, contract }: Certified,
+  roster: SavedRoster,
+): VerificationStep {
   const own = `contract ${contract} on chain ${chainId}`;
   if (chainId === roster.chainId && contract === roster.contract) return ok("cluster", own);
   const expected = `contract ${roster.contract} on chain ${roster.chainId}`;
@@ -66,12 +75,12 @@ async function checkSignature(
   { chainId, contract, checkpoint }: Certified,
   { slot, wallet, signature }: Signature,
   roster: SavedRoster,
-): Promise<StepTaken> {
+): Promise<VerificationStep> {
   const { members } = roster;
   const step = `signature ${slot}`;
   const contractVersion = roster.format === 1 ? 1 : roster.contractVersion;
   const recover = createCheckpointSignerRecoverer({ chainId, contract, contractVersion });
-  const signer = await recover(checkpointOf(checkpoint), signature);
+  const signer = await recover(toCheckpoint(checkpoint), signature);
   if (signer === null) return failed(step, "not a signature with low s and v 27 or 28");
   if (signer !== wallet) return failed(step, `expected it by ${wallet}, it is by ${signer}`);
   const member = members.find((one) => one.wallet === signer);
@@ -82,7 +91,7 @@ async function checkSignature(
     : failed(step, `by ${signer}: expected slot ${member.slot}, as the roster has it`);
 }
 
-function checkQuorum(counted: number, { members, mandate, block }: SavedRoster): StepTaken {
+function checkQuorum(counted: number, { members, mandate, block }: SavedRoster): VerificationStep {
   // A quorum of the members registered so far proves nothing.
   if (mandate === 0) return failed("quorum", "the contract's mandate 1 has not begun");
   const needed = quorumSize(members.length);
@@ -92,26 +101,37 @@ function checkQuorum(counted: number, { members, mandate, block }: SavedRoster):
 }
 
 /** Before a cold start another entry may have stood at that index. */
-function checkBeginning({ checkpoint: { beginning } }: Certified, roster: SavedRoster): StepTaken {
+function checkBeginning(
+  { checkpoint: { beginning } }: Certified,
+  roster: SavedRoster,
+): VerificationStep {
   if (beginning === roster.beginning) return ok("beginning", `${beginning}, the contract's newest`);
   const former = roster.format === 1 ? [] : roster.formerBeginnings;
-  const beginnings = [...former, roster.beginning].map(digits);
-  return isNewestLog({ beginnings }, digits(beginning), sha256Chain)
+  const beginnings = [...former, roster.beginning].map(toHash);
+  return isNewestLog({ beginnings }, toHash(beginning), sha256Chain)
     ? ok("beginning", `${beginning}, an earlier one and the contract's newest`)
     : failed("beginning", `expected the contract's newest, ${roster.beginning}, got ${beginning}`);
 }
 
-function checkpointOf({ index, ...words }: Certified["checkpoint"]): Checkpoint {
+function toCheckpoint({ index, ...words }: Certified["checkpoint"]): Checkpoint {
   const { beginning, logRoot, stateHash } = words;
-  const hashes = { logRoot: digits(logRoot), stateHash: digits(stateHash) };
-  return { beginning: digits(beginning), index, ...hashes };
+  const hashes = { logRoot: toHash(logRoot), stateHash: toHash(stateHash) };
+  return { beginning: toHash(beginning), index, ...hashes };
 }
 
-export const ok = (step: string, detail: string): StepTaken => ({ step, result: "ok", detail });
-export const failed = (step: string, detail: string): StepTaken => ({
+export const ok = (step: string, detail: string): VerificationStep => ({
+  step,
+  result: "ok",
+  detail,
+});
+export const failed = (step: string, detail: string): VerificationStep => ({
   step,
   result: "failed",
   detail,
 });
-const ignored = (step: string, detail: string): StepTaken => ({ step, result: "ignored", detail });
-export const digits = (word: string): Hash => hash(word.slice(2));
+const ignored = (step: string, detail: string): VerificationStep => ({
+  step,
+  result: "ignored",
+  detail,
+});
+export const toHash = (word: string): Hash => hash(word.slice(2));

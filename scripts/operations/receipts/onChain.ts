@@ -1,11 +1,11 @@
-/** Asks the contract itself about a receipt's certificate. The path from the entry to it was checked here. */
+/** Has the contract itself check a receipt's certificate. The Merkle path from the entry is checked offline. */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { refusalOf } from "../../../node/src/chain/contract/refusal.ts";
 import { answerAs, type Endpoint, hexText } from "../../../node/src/chain/endpoints/rpc.ts";
 import { packSignatures } from "../../../node/src/chain/signed/signatures.ts";
 import type { Certified } from "../../../node/src/runtime/proofs/certified.ts";
-import type { Judged, StepTaken } from "./certificate.ts";
+import type { CertificateVerdict, VerificationStep } from "./certificate.ts";
 
 const requireCertified = AbiFunction.fromAbi(membershipAbi, "requireCertified");
 const step = "on-chain";
@@ -16,19 +16,19 @@ const step = "on-chain";
  *
  * @throws ChainError chain.unreachable
  */
-export async function askContract(
+export async function verifyOnChain(
   rpc: Endpoint,
   contract: string,
-  { certified, steps }: Judged,
-): Promise<StepTaken> {
+  { certified, steps }: CertificateVerdict,
+): Promise<VerificationStep> {
   if (certified === null)
     return { step, result: "failed", detail: "there is no receipt to ask about" };
   const ignored = new Set(
     steps.filter(({ result }) => result === "ignored").map((one) => one.step),
   );
-  const kept = certified.signatures.filter(({ slot }) => !ignored.has(`signature ${slot}`));
+  const counted = certified.signatures.filter(({ slot }) => !ignored.has(`signature ${slot}`));
   try {
-    const data = callData(certified, kept);
+    const data = encodeRequireCertified(certified, counted);
     answerAs(hexText, await rpc.call("eth_call", [{ to: contract, data }, "latest"]), "eth_call");
     return { step, result: "ok", detail: "the contract takes the certificate" };
   } catch (error) {
@@ -38,7 +38,10 @@ export async function askContract(
   }
 }
 
-function callData({ checkpoint }: Certified, signatures: Certified["signatures"]): `0x${string}` {
+function encodeRequireCertified(
+  { checkpoint }: Certified,
+  signatures: Certified["signatures"],
+): `0x${string}` {
   const { signerBitmap, blob } = packSignatures(signatures);
   const words = { ...checkpoint, index: BigInt(checkpoint.index) };
   return AbiFunction.encodeData(requireCertified, [words, signerBitmap, blob]);

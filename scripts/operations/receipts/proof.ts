@@ -4,22 +4,22 @@
  * Safety assumes: what certificate.ts does, and that SHA-256 holds.
  */
 import { z } from "zod";
-import { type Proof, proofSchema, stateProofIn } from "../../../node/src/runtime/proofs/proof.ts";
+import { fromProofJson, type Proof, proofSchema } from "../../../node/src/runtime/proofs/proof.ts";
 import { sha256Bytes } from "../../../node/src/storage/digest.ts";
-import { stateHashOf } from "../../../node/src/store/stateHash.ts";
+import { stateHashFromProof } from "../../../node/src/store/stateHash.ts";
 import { readJson } from "../../lib/readJson.ts";
 import {
+  type CertificateVerdict,
   checkCertificate,
   checkCluster,
   failed,
-  type Judged,
-  judged,
   ok,
-  type StepTaken,
+  toVerdict,
+  type VerificationStep,
 } from "./certificate.ts";
 import type { SavedRoster } from "./roster.ts";
 
-export type ProofVerdict = Judged & {
+export type ProofVerdict = CertificateVerdict & {
   /** null when the format is not as expected. */
   readonly proof: Proof | null;
 };
@@ -29,12 +29,12 @@ export function isProof(text: string): boolean {
   return readJson(text, z.object({ key: z.object({}) })).ok;
 }
 
-/** @param text JSON, as `GET /proof` answers it */
+/** @param text JSON, as `GET /proof` returns it */
 export async function verifyProof(text: string, roster: SavedRoster): Promise<ProofVerdict> {
   const read = readJson(text, proofSchema);
   if (!read.ok) {
-    const detail = `expected a proof, as GET /proof answers it: ${read.problem}`;
-    return { ...judged([failed("format", detail)], null), proof: null };
+    const detail = `expected a proof, as GET /proof returns it: ${read.problem}`;
+    return { ...toVerdict([failed("format", detail)], null), proof: null };
   }
   const proof = read.value;
   const steps = [
@@ -43,12 +43,12 @@ export async function verifyProof(text: string, roster: SavedRoster): Promise<Pr
     checkState(proof),
     ...(await checkCertificate(proof, roster)),
   ];
-  return { ...judged(steps, proof), proof };
+  return { ...toVerdict(steps, proof), proof };
 }
 
-function checkState(proof: Proof): StepTaken {
+function checkState(proof: Proof): VerificationStep {
   const { path, checkpoint, held } = proof;
-  const hashed = stateHashOf(stateProofIn(proof), sha256Bytes);
+  const hashed = stateHashFromProof(fromProofJson(proof), sha256Bytes);
   if (hashed === null) {
     return failed("state", held === null ? "the key's own leaf is there" : "not a key's own path");
   }

@@ -1,11 +1,11 @@
 /** Formats a verdict for people, and for programs. */
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
-import { contentOf as contentIn } from "../../../node/src/runtime/calls/logPage.ts";
+import { describeEntryBody as contentIn } from "../../../node/src/runtime/calls/logPage.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import type { Proof } from "../../../node/src/runtime/proofs/proof.ts";
 import { columns } from "../../lib/columns.ts";
 import type { NamesByWallet } from "../../lib/memberNames.ts";
-import type { StepTaken } from "./certificate.ts";
+import type { VerificationStep } from "./certificate.ts";
 import type { ProofVerdict } from "./proof.ts";
 import type { Verdict } from "./verify.ts";
 
@@ -19,30 +19,30 @@ export type EntryContent = {
   readonly content: unknown;
 };
 
-export function contentOf({ index, term, timeMs: time, body }: Entry): EntryContent {
+export function toEntryContent({ index, term, timeMs: time, body }: Entry): EntryContent {
   return { kind: body.kind, index, term, time, content: contentIn(body, () => true) };
 }
 
-export function tableOf(verdict: Verdict | ProofVerdict, names: NamesByWallet): string {
+export function formatVerdict(verdict: Verdict | ProofVerdict, names: NamesByWallet): string {
   const { steps, holds } = verdict;
   const failures = steps.filter(({ result }) => result === "failed").map(({ step }) => step);
   const name = "proof" in verdict ? "proof" : "receipt";
   const conclusion = holds
     ? `The ${name} holds.`
     : `The ${name} does not hold: ${failures.join(", ")}.`;
-  const claim = sentencesOf(verdict);
+  const claim = formatSummary(verdict);
   // Somebody who reads only the first line must not take an unproven claim for a fact.
   const warning = holds || claim.length === 0 ? [] : [`${conclusion} Do not rely on its claim:`];
-  return [...warning, ...claim, ...tableOfSteps(withSignerNames(steps, names)), "", conclusion]
+  return [...warning, ...claim, ...formatSteps(withSignerNames(steps, names)), "", conclusion]
     .map(printable)
     .join("\n");
 }
 
 /** Puts a member's name before its wallet, wherever a step mentions one. */
 export function withSignerNames(
-  steps: readonly StepTaken[],
+  steps: readonly VerificationStep[],
   names: NamesByWallet,
-): readonly StepTaken[] {
+): readonly VerificationStep[] {
   const named = (wallet: string) =>
     names.has(wallet) ? `${names.get(wallet)} (${wallet})` : wallet;
   return steps.map((step) => ({
@@ -51,41 +51,41 @@ export function withSignerNames(
   }));
 }
 
-export function tableOfSteps(steps: readonly StepTaken[]): readonly string[] {
+export function formatSteps(steps: readonly VerificationStep[]): readonly string[] {
   const rows = steps.map(({ step, result, detail }) => [step, result, detail]);
   return columns([["step", "result", "what was found"], ...rows]);
 }
 
-export function documentOf(verdict: Verdict | ProofVerdict): object {
+export function verdictToJson(verdict: Verdict | ProofVerdict): object {
   const { holds, steps } = verdict;
   if (!("proof" in verdict)) {
-    return { holds, steps, entry: verdict.entry === null ? null : contentOf(verdict.entry) };
+    return { holds, steps, entry: verdict.entry === null ? null : toEntryContent(verdict.entry) };
   }
   if (verdict.proof === null) return { holds, steps, key: null };
   const { key, held, revision, checkpoint } = verdict.proof;
   return { holds, steps, key, held, revision, index: checkpoint.index };
 }
 
-function sentencesOf(verdict: Verdict | ProofVerdict): readonly string[] {
-  if ("proof" in verdict) return verdict.proof === null ? [] : [whatWasHeld(verdict.proof), ""];
-  return verdict.entry === null ? [] : [sentenceOf(contentOf(verdict.entry)), ""];
+function formatSummary(verdict: Verdict | ProofVerdict): readonly string[] {
+  if ("proof" in verdict) return verdict.proof === null ? [] : [describeProof(verdict.proof), ""];
+  return verdict.entry === null ? [] : [describeEntry(toEntryContent(verdict.entry)), ""];
 }
 
-function whatWasHeld({ key, held, revision, checkpoint }: Proof): string {
+function describeProof({ key, held, revision, checkpoint }: Proof): string {
   const when = `At revision ${revision} (entry ${checkpoint.index} of the log)`;
-  if (held === null) return `${when} the key ${shown(key)} held nothing.`;
-  return `${when} the key ${shown(key)} held ${shown(held.value)}, since revision ${held.modRevision}.`;
+  if (held === null) return `${when} the key ${formatBytes(key)} held nothing.`;
+  return `${when} the key ${formatBytes(key)} held ${formatBytes(held.value)}, since revision ${held.modRevision}.`;
 }
 
 /** Longer values are cut off here. --json has all of them. */
-const shownMax = 256;
+const displayLengthMax = 256;
 
-function shown({ base64, text }: Proof["key"]): string {
+function formatBytes({ base64, text }: Proof["key"]): string {
   const whole = text === undefined ? `base64 ${base64}` : JSON.stringify(text);
-  return whole.length <= shownMax ? whole : `${whole.slice(0, shownMax)}…`;
+  return whole.length <= displayLengthMax ? whole : `${whole.slice(0, displayLengthMax)}…`;
 }
 
-function sentenceOf({ kind, index, term, time, content }: EntryContent): string {
+function describeEntry({ kind, index, term, time, content }: EntryContent): string {
   const contentText = content === null ? "" : ` ${JSON.stringify(content)}`;
   const when = new Date(time).toISOString();
   return `Entry ${index} of term ${term}, ${when}: ${kind}${contentText}`;

@@ -66,22 +66,22 @@ const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
 export async function readRoster(rpc: Endpoint, contract: string): Promise<SavedRoster> {
   const method = "eth_getBlockByNumber";
   const [chainId, block] = await Promise.all([
-    rpc.call("eth_chainId", []).then((answer) => answerAs(hexNumber, answer, "eth_chainId")),
-    rpc.call(method, ["latest", false]).then((answer) => answerAs(blockSchema, answer, method)),
+    rpc.call("eth_chainId", []).then((response) => answerAs(hexNumber, response, "eth_chainId")),
+    rpc.call(method, ["latest", false]).then((response) => answerAs(blockSchema, response, method)),
   ]);
   const version = await contractVersion(rpc, contract);
   const data = AbiFunction.encodeData(clusterFunction);
   const at = { blockHash: block.hash };
-  const answer = answerAs(
+  const response = answerAs(
     hexText,
     await rpc.call("eth_call", [{ to: contract, data }, at]),
     "eth_call",
   );
   const { mandate, beginnings, members } = AbiFunction.decodeResult(
     clusterFunction,
-    answer as `0x${string}`,
+    response as `0x${string}`,
   );
-  return rosterOf({
+  return toSavedRoster({
     chainId: Number(chainId),
     contract: lowerCase(contract),
     contractVersion: version,
@@ -97,7 +97,7 @@ export async function readRoster(rpc: Endpoint, contract: string): Promise<Saved
 }
 
 /** In the format for the contract's version. Earlier releases can still read the first one. */
-export function rosterOf({
+export function toSavedRoster({
   contractVersion,
   beginnings,
   ...roster
@@ -122,7 +122,7 @@ export async function loadRoster(path: string): Promise<SavedRoster> {
       `${path} was saved by build d805584, whose members signed other checkpoints: expected that build's \`npm run verify-receipt\` to check it`,
     );
   }
-  throw new Error(`${path} is no saved roster: ${read.problem}`);
+  throw new Error(`${path} is not a saved roster: ${read.problem}`);
 }
 
 export async function writeRoster(path: string, roster: SavedRoster): Promise<void> {

@@ -9,10 +9,10 @@
  * @see dstack: `AppCompose` in dstack-types; https://github.com/Dstack-TEE/dstack
  */
 import { readConfig } from "../../../node/src/config/config.ts";
-import { leftToHost } from "../../../node/src/config/leftToHost.ts";
-import { keysNeeded } from "../../../node/src/config/rpcUrls.ts";
+import { hostSettableVariables } from "../../../node/src/config/leftToHost.ts";
+import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "./composeHash.ts";
-import { memoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
+import { findMemoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
 
 /** Values by the names of a node's variables, and `NODE_MEMORY_LIMIT`. */
 export type ClusterValues = Readonly<Record<string, string>>;
@@ -21,7 +21,7 @@ const imageVariable = /\$\{NODE_IMAGE\b[^}]*\}/g;
 const variable = /\$\{([A-Za-z_][A-Za-z0-9_]*)[^}]*\}/g;
 
 /** Variables that must match the compose file's own ports, volumes and mounts. */
-const ofTheContainer = [
+const containerVariables = [
   ...["HTTP_HOST", "HTTP_PORT", "PEER_HOST", "PEER_PORT", "DATA_DIR", "LOG_DIR"],
   ...[
     "DSTACK_SIMULATOR_ENDPOINT",
@@ -38,13 +38,13 @@ const ofTheContainer = [
  * @param image `name@sha256:…`
  * @throws Error unless the compose file names that variable once
  */
-export function templateOf(composeFile: string, image: string): string {
-  const places = composeFile.match(imageVariable)?.length ?? 0;
-  if (places !== 1) {
-    throw new Error(`the compose file names \${NODE_IMAGE} ${places} times; expected once`);
+export function buildTemplate(composeFile: string, image: string): string {
+  const occurrences = composeFile.match(imageVariable)?.length ?? 0;
+  if (occurrences !== 1) {
+    throw new Error(`the compose file names \${NODE_IMAGE} ${occurrences} times; expected once`);
   }
   const docker_compose_file = composeFile.replace(imageVariable, () => image);
-  return textOf({
+  return serialize({
     manifest_version: 2,
     name: "dstack-cluster",
     runner: "docker-compose",
@@ -59,7 +59,7 @@ export function templateOf(composeFile: string, image: string): string {
     public_sysinfo: false,
     // Those who admit a node compare this file with its hash.
     public_tcbinfo: true,
-    allowed_envs: variablesIn(docker_compose_file),
+    allowed_envs: listVariables(docker_compose_file),
     // The instance id tells members apart.
     no_instance_id: false,
     secure_time: true,
@@ -70,11 +70,13 @@ export function templateOf(composeFile: string, image: string): string {
  * Lists values that a node would refuse, and those that are not the cluster's to set; one sentence
  * each.
  */
-export function problemsIn(values: ClusterValues): readonly string[] {
+export function findValueProblems(values: ClusterValues): readonly string[] {
   const foreign = Object.keys(values).flatMap((name) => {
     const place = "expected it in the environment of its machine";
-    if (leftToHost.includes(name)) return [`${name}: each member's own; ${place}`];
-    return ofTheContainer.includes(name) ? [`${name}: fixed by the rest of the compose file`] : [];
+    if (hostSettableVariables.includes(name)) return [`${name}: each member's own; ${place}`];
+    return containerVariables.includes(name)
+      ? [`${name}: fixed by the rest of the compose file`]
+      : [];
   });
   if (foreign.length > 0) return foreign;
   const { RPC_URLS: urls = "", REPUTATION_RPC_URLS: others = "" } = values;
@@ -84,13 +86,13 @@ export function problemsIn(values: ClusterValues): readonly string[] {
       "CONTRACT_ADDRESS: no contract is at the zero address; expected the membership contract's",
     ];
   }
-  const keys = Array.from({ length: keysNeeded([urls, others]) }, () => "key");
+  const keys = Array.from({ length: countKeysNeeded([urls, others]) }, () => "key");
   const member = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
   const { NODE_MEMORY_LIMIT: limit = "", ...variables } = values;
   const { STORE_MEMORY_QUOTA: quota = "" } = variables;
   const read = readConfig({ ...variables, ...member, RPC_KEYS: keys.join() });
   // Here all variables are meant for the node.
-  return [...(read.ok ? read.warnings : read.problems), ...memoryLimitProblems(limit, quota)];
+  return [...(read.ok ? read.warnings : read.problems), ...findMemoryLimitProblems(limit, quota)];
 }
 
 const places: Readonly<Record<string, string>> = {
@@ -101,14 +103,14 @@ const places: Readonly<Record<string, string>> = {
 const credential = /\/\/[^/]*@|[/=](?=[^/?&]*\d)[\w-]{20,}(?=[/?&]|$)/;
 
 /** Lists values that look like secrets, one sentence each. The sentences do not repeat them. */
-export function secretsIn(values: ClusterValues): readonly string[] {
+export function findSecrets(values: ClusterValues): readonly string[] {
   // Certificates are made to be shown, and look like keys.
   const { CLIENT_CA: _, PCCS_CERTIFICATE: __, ...others } = values;
   return Object.entries(others).flatMap(([name, value]) =>
     value.split(",").flatMap((entry, at) => {
       // A database URL is a secret only if it has a password.
-      const looksSo = name === "DATABASE_URL" ? /:[^/:@]+@/ : credential;
-      if (!looksSo.test(entry.trim())) return [];
+      const pattern = name === "DATABASE_URL" ? /:[^/:@]+@/ : credential;
+      if (!pattern.test(entry.trim())) return [];
       const remedy = places[name] ?? "";
       return [`${name}: entry ${at + 1} seems to hold a key, and the file is public${remedy}`];
     }),
@@ -119,7 +121,7 @@ export function secretsIn(values: ClusterValues): readonly string[] {
  * @param values without problems
  * @throws Error if the template's text has no place for one of them
  */
-export function appComposeOf(template: Uint8Array, values: ClusterValues): string {
+export function renderAppCompose(template: Uint8Array, values: ClusterValues): string {
   const content = parseAppCompose(template);
   const { docker_compose_file: before } = content;
   const { NODE_MEMORY_LIMIT: limit = "", ...variables } = values;
@@ -127,7 +129,7 @@ export function appComposeOf(template: Uint8Array, values: ClusterValues): strin
   const { DOCKER_SOCKET: socket = "", FRONT_PORTS: fronts = "" } = values;
   const published = fronts === "" ? text : withPorts(text, fronts);
   const docker_compose_file = socket === "" ? published : withEngine(published);
-  return textOf({ ...content, docker_compose_file });
+  return serialize({ ...content, docker_compose_file });
 }
 
 /** The same app-compose.json with a changed compose file. */
@@ -137,7 +139,7 @@ export function withComposeFile(
 ): string {
   const content = parseAppCompose(Buffer.from(appCompose));
   const { docker_compose_file: before } = content;
-  return textOf({ ...content, docker_compose_file: change(String(before)) });
+  return serialize({ ...content, docker_compose_file: change(String(before)) });
 }
 
 /**
@@ -159,12 +161,12 @@ function withValue(composeFile: string, [name, value]: readonly [string, string]
   return composeFile.replace(line, (_, before: string) => `${before}${literal}`);
 }
 
-function textOf(content: Readonly<Record<string, unknown>>): string {
+function serialize(content: Readonly<Record<string, unknown>>): string {
   return `${JSON.stringify(content, null, 2)}\n`;
 }
 
 /** The environment variables that the file uses, in their order there. */
-function variablesIn(composeFile: string): readonly string[] {
+function listVariables(composeFile: string): readonly string[] {
   const names = [...composeFile.matchAll(variable)].map(([, name = ""]) => name);
   return [...new Set(names)];
 }

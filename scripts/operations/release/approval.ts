@@ -67,9 +67,9 @@ export async function changeApproval(request: ChangeRequest): Promise<Outcome> {
   const wanted = change === "add";
   if ((await isAllowed(rpc, contract, composeHash)) === wanted) return { kind: "already", chainId };
 
-  const ownerAnswer = await ask(rpc, contract, AbiFunction.encodeData(functions.owner));
-  const owner = AbiFunction.decodeResult(functions.owner, ownerAnswer).toLowerCase();
-  if ((await signer(rpc)) !== owner) return { kind: "notSigned", chainId, owner };
+  const ownerResponse = await callContract(rpc, contract, AbiFunction.encodeData(functions.owner));
+  const owner = AbiFunction.decodeResult(functions.owner, ownerResponse).toLowerCase();
+  if ((await findUnlockedAccount(rpc)) !== owner) return { kind: "notSigned", chainId, owner };
 
   const outbox = await openOutbox(rpc);
   const { calldata } = ownerCall(contract, change, composeHash);
@@ -83,11 +83,11 @@ export async function changeApproval(request: ChangeRequest): Promise<Outcome> {
 
 async function isAllowed(rpc: Endpoint, contract: string, composeHash: string): Promise<boolean> {
   const data = AbiFunction.encodeData(functions.allowed, [`0x${composeHash}`]);
-  return AbiFunction.decodeResult(functions.allowed, await ask(rpc, contract, data));
+  return AbiFunction.decodeResult(functions.allowed, await callContract(rpc, contract, data));
 }
 
 /** The account that an outbox sends from, in lower case; `null` if the chain signs for nobody. */
-async function signer(rpc: Endpoint): Promise<string | null> {
+async function findUnlockedAccount(rpc: Endpoint): Promise<string | null> {
   const accounts = await rpc.call("eth_accounts", []).catch((error: unknown) => {
     if (error instanceof RpcRefusal) return [];
     throw error;
@@ -101,7 +101,7 @@ async function requireContract(rpc: Endpoint, contract: string): Promise<void> {
   throw new Error(`there is no contract at ${contract} on this chain`);
 }
 
-async function ask(rpc: Endpoint, to: string, data: string): Promise<`0x${string}`> {
-  const answer = await rpc.call("eth_call", [{ to, data }, "latest"]);
-  return answerAs(hexText, answer, "eth_call of the membership contract") as `0x${string}`;
+async function callContract(rpc: Endpoint, to: string, data: string): Promise<`0x${string}`> {
+  const response = await rpc.call("eth_call", [{ to, data }, "latest"]);
+  return answerAs(hexText, response, "eth_call of the membership contract") as `0x${string}`;
 }

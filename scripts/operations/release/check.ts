@@ -1,9 +1,9 @@
 /** Compares the record of a release with a new build, and with the file beside the record. */
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { commitAt } from "./commit.ts";
-import { composeHashOf, parseAppCompose } from "./composeHash.ts";
-import { digestOf, isByDigest } from "./image.ts";
+import { readCommit } from "./commit.ts";
+import { computeComposeHash, parseAppCompose } from "./composeHash.ts";
+import { isByDigest, parseImageDigest } from "./image.ts";
 import { buildCommit } from "./make.ts";
 import { type Release, readReleases, requireRelease } from "./records.ts";
 
@@ -26,7 +26,7 @@ export type CheckRequest = {
 export async function checkRelease(request: CheckRequest): Promise<readonly Check[]> {
   const { repository, record, version, oci, note } = request;
   const release = requireRelease(await readReleases(record), version);
-  const commit = await commitAt(repository, release.gitCommit);
+  const commit = await readCommit(repository, release.gitCommit);
   note(`building commit ${commit.id} on ${release.baseImage}`);
   if (!isByDigest(release.baseImage)) {
     note(
@@ -45,7 +45,7 @@ export async function checkRelease(request: CheckRequest): Promise<readonly Chec
       : [
           {
             what: "connect's digest",
-            expected: digestOf(connect.image),
+            expected: parseImageDigest(connect.image),
             found: built.connect?.digest ?? "none",
           },
         ]),
@@ -62,7 +62,7 @@ async function checkFile(file: string, release: Release): Promise<readonly Check
   const { docker_compose_file } = parseAppCompose(bytes);
   const named = /^\s*image: (\S+)$/m.exec(String(docker_compose_file))?.[1] ?? "none";
   return [
-    { what: "template hash", expected: release.templateHash, found: composeHashOf(bytes) },
+    { what: "template hash", expected: release.templateHash, found: computeComposeHash(bytes) },
     { what: "its image", expected: release.image, found: named },
   ];
 }

@@ -15,14 +15,18 @@ export type Commit = {
  * @param repository any folder of it
  * @throws Error when there is no such commit here
  */
-export async function commitAt(repository: string, revision: string): Promise<Commit> {
+export async function readCommit(repository: string, revision: string): Promise<Commit> {
   const args = ["log", "--max-count=1", "--format=%H %ct", "--end-of-options", revision, "--"];
   const [id = "", seconds] = (await run("git", args, { cwd: repository })).trim().split(" ");
   return { id, epochSeconds: Number(seconds) };
 }
 
 /** @throws Error when the commit has no such file */
-export function fileAt(repository: string, commit: Commit, path: string): Promise<string> {
+export function readFileAtCommit(
+  repository: string,
+  commit: Commit,
+  path: string,
+): Promise<string> {
   return run("git", ["show", `${commit.id}:${path}`], { cwd: repository });
 }
 

@@ -8,11 +8,14 @@
  */
 
 import { createHash } from "node:crypto";
-import { leftToHost, wronglyLeftToHost } from "../../../node/src/config/leftToHost.ts";
-import { linesOf } from "../../../node/src/textFile.ts";
+import {
+  findForbiddenHostVariables,
+  hostSettableVariables,
+} from "../../../node/src/config/leftToHost.ts";
+import { splitLines } from "../../../node/src/textFile.ts";
 
 /** @returns 64 hex digits, without 0x, as dstack spells it */
-export function composeHashOf(file: Uint8Array): string {
+export function computeComposeHash(file: Uint8Array): string {
   return createHash("sha256").update(file).digest("hex");
 }
 
@@ -26,33 +29,33 @@ export class AppComposeError extends Error {
  * admit a hash, and is no guard against the file's author: it reads lines and flow mappings, not
  * all of YAML.
  *
- * @throws AppComposeError if the bytes are no JSON object in UTF-8
+ * @throws AppComposeError if the bytes are not a JSON object in UTF-8
  */
-export function openEndsOf(file: Uint8Array): readonly string[] {
+export function findUnpinnedInputs(file: Uint8Array): readonly string[] {
   const { docker_compose_file: compose, allowed_envs: allowed } = parseAppCompose(file);
   if (typeof compose !== "string") {
-    return ["it has no docker_compose_file: expected one, nothing else was looked at"];
+    return ["it has no docker_compose_file: expected one; nothing else was checked"];
   }
-  const lines = linesOf(compose).map(withoutComment);
-  const openEnds = lines.flatMap((line, index) => [
-    ...valuesOf("build", line).map(
+  const lines = splitLines(compose).map(withoutComment);
+  const unpinned = lines.flatMap((line, index) => [
+    ...findYamlValues("build", line).map(
       () => `line ${index + 1} builds an image: expected image: name@sha256:…, made beforehand`,
     ),
-    ...valuesOf("image", line).flatMap((image) => openEndOf(image, index + 1)),
-    ...foreignWordsIn(line).map(
+    ...findYamlValues("image", line).flatMap((image) => checkImagePinned(image, index + 1)),
+    ...findHostVariables(line).map(
       (name) =>
         `line ${index + 1} takes ${name} from the environment, whose values the host can choose: ` +
         "expected the value itself",
     ),
   ]);
-  const named = lines.some((line) => valuesOf("image", line).length > 0);
+  const named = lines.some((line) => findYamlValues("image", line).length > 0);
   const unnamed = named ? [] : ["it names no image: expected image: name@sha256:…"];
-  return [...openEnds, ...unnamed, ...riskyVariablesIn(allowed)];
+  return [...unpinned, ...unnamed, ...checkAllowedEnvs(allowed)];
 }
 
 /** @throws AppComposeError */
 export function parseAppCompose(file: Uint8Array): Readonly<Record<string, unknown>> {
-  const refuse = (why: string) => new AppComposeError(`it is no app-compose.json: ${why}`);
+  const refuse = (why: string) => new AppComposeError(`it is not an app-compose.json: ${why}`);
   let content: unknown;
   try {
     // A byte order mark stays, and is refused: the guest's parser accepts none either.
@@ -66,7 +69,7 @@ export function parseAppCompose(file: Uint8Array): Readonly<Record<string, unkno
   return content as Readonly<Record<string, unknown>>;
 }
 
-function openEndOf(image: string, line: number): readonly string[] {
+function checkImagePinned(image: string, line: number): readonly string[] {
   // `$$` is a plain dollar sign in a compose file.
   if (/\$(?!\$)/.test(image.replaceAll("$$", ""))) {
     return [
@@ -78,27 +81,29 @@ function openEndOf(image: string, line: number): readonly string[] {
   return [`line ${line} names an image without digest, ${image}: expected name@sha256:…`];
 }
 
-function riskyVariablesIn(allowedEnvs: unknown): readonly string[] {
-  const names = wronglyLeftToHost(Array.isArray(allowedEnvs) ? allowedEnvs.map(String) : []);
+function checkAllowedEnvs(allowedEnvs: unknown): readonly string[] {
+  const names = findForbiddenHostVariables(
+    Array.isArray(allowedEnvs) ? allowedEnvs.map(String) : [],
+  );
   if (names.length === 0) return [];
-  const most = `expected none but ${leftToHost.join(", ")}`;
+  const most = `expected none but ${hostSettableVariables.join(", ")}`;
   return [
     `allowed_envs lets the host set ${names.join(", ")}, and no node takes part then: ${most}`,
   ];
 }
 
 /** The variables in a line, except an image's and those with values that are the host's to set. */
-function foreignWordsIn(line: string): readonly string[] {
+function findHostVariables(line: string): readonly string[] {
   const [, key = ""] = /^\s*(?:-\s+)?["']?(\w+)["']?\s*[:=]/.exec(line) ?? [];
   if (key === "image") return [];
   const names = [...line.replaceAll("$$", "").matchAll(/\$\{?([A-Za-z_]\w*)/g)].map(
     ([, name = ""]) => name,
   );
-  return names.filter((name) => name !== key || !leftToHost.includes(name));
+  return names.filter((name) => name !== key || !hostSettableVariables.includes(name));
 }
 
 /** Reads block style (`image: a`, `- image: a`) and flow style (`{ image: a, … }`). */
-function valuesOf(key: string, line: string): readonly string[] {
+function findYamlValues(key: string, line: string): readonly string[] {
   const field = new RegExp(
     `(?:^\\s*(?:-\\s+)*|[{,]\\s*)["']?${key}["']?\\s*:(?:\\s+(\\$\\{[^}]*\\}[^,}]*|[^,{}]*)|$)`,
     "g",

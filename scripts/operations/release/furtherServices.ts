@@ -86,7 +86,7 @@ export function readFurtherServices(file: string): FurtherServices {
     new UsageError(problems.map((problem) => `${file}: ${problem}`).join("\nerror: "));
   let content: unknown;
   try {
-    content = contentOf(readText(file));
+    content = parseComposeYaml(readText(file));
   } catch (error) {
     throw refuse([reasonOf(error)]);
   }
@@ -98,13 +98,13 @@ export function readFurtherServices(file: string): FurtherServices {
       ),
     );
   }
-  const problems = problemsIn(read.data);
+  const problems = findFileProblems(read.data);
   if (problems.length > 0) throw refuse(problems);
   return read.data;
 }
 
 /** The file with its anchors filled in, and without the fields that only name it or hold anchors. */
-function contentOf(text: string): unknown {
+function parseComposeYaml(text: string): unknown {
   const document = parseDocument(text, { merge: true, customTags: (tags) => [octal, ...tags] });
   const [problem] = [...document.errors, ...document.warnings];
   if (problem !== undefined) throw new Error(problem.message.replace(/:\n.*/s, ""));
@@ -114,25 +114,25 @@ function contentOf(text: string): unknown {
   return Object.fromEntries(fields.filter(([name]) => !/^(?:x-.*|name|version)$/.test(name)));
 }
 
-function problemsIn(file: FurtherServices): readonly string[] {
+function findFileProblems(file: FurtherServices): readonly string[] {
   const { services, volumes = {}, configs = {} } = file;
-  const taken = (kind: string, own: readonly string[], given: object) =>
+  const taken = (kind: string, own: readonly string[], input: object) =>
     own
-      .filter((name) => name in given)
+      .filter((name) => name in input)
       .map((name) => `${kind}.${name}: the node has it; expected another name`);
   return [
     ...(Object.keys(services).length === 0 ? ["services: expected at least one"] : []),
     ...taken("services", ownServices, services),
     ...taken("volumes", ownVolumes, volumes),
     ...Object.entries(services).flatMap(([name, service]) =>
-      problemsOf(service, file).map((problem) => `services.${name}.${problem}`),
+      findServiceProblems(service, file).map((problem) => `services.${name}.${problem}`),
     ),
-    ...valueProblemsIn(volumes, "volumes"),
-    ...valueProblemsIn(configs, "configs"),
+    ...findValueProblems(volumes, "volumes"),
+    ...findValueProblems(configs, "configs"),
   ];
 }
 
-function problemsOf(
+function findServiceProblems(
   { image, ...service }: FurtherService,
   file: FurtherServices,
 ): readonly string[] {
@@ -141,7 +141,7 @@ function problemsOf(
   const unset = Array.isArray(environment)
     ? environment.filter((entry) => !entry.includes("="))
     : Object.keys(environment).filter((name) => environment[name] === null);
-  const strangers = (Array.isArray(needed) ? needed : Object.keys(needed)).filter(
+  const unknownServices = (Array.isArray(needed) ? needed : Object.keys(needed)).filter(
     (name) => !ownServices.includes(name) && !(name in file.services),
   );
   return [
@@ -150,12 +150,12 @@ function problemsOf(
       field in service ? [`${field}: ${why}`] : [],
     ),
     ...unset.map((name) => `environment.${name}: the host would choose it; expected a value`),
-    ...strangers.map((name) => `depends_on: there is no service ${name}`),
+    ...unknownServices.map((name) => `depends_on: there is no service ${name}`),
     ...nodePorts
       .filter((port) => ports.some((each) => hasPort(each, port)))
       .map((port) => `ports: ${port} is the node's, inside and outside; expected another`),
-    ...volumes.flatMap((each) => mountProblemsOf(each, file)),
-    ...Object.entries(service).flatMap(([field, value]) => valueProblemsIn(value, field)),
+    ...volumes.flatMap((each) => findMountProblems(each, file)),
+    ...Object.entries(service).flatMap(([field, value]) => findValueProblems(value, field)),
   ];
 }
 
@@ -171,11 +171,11 @@ function hasPort(entry: unknown, port: number): boolean {
   });
 }
 
-function mountProblemsOf(
-  given: z.infer<typeof mount>,
+function findMountProblems(
+  input: z.infer<typeof mount>,
   { volumes = {} }: FurtherServices,
 ): readonly string[] {
-  const source = typeof given === "string" ? /^([^:]+):/.exec(given)?.[1] : given.source;
+  const source = typeof input === "string" ? /^([^:]+):/.exec(input)?.[1] : input.source;
   if (
     source === undefined ||
     source.startsWith("/") ||
@@ -188,17 +188,17 @@ function mountProblemsOf(
     : [`volumes: ${source} is unknown; expected it among the file's volumes`];
 }
 
-function valueProblemsIn(value: unknown, place: string): readonly string[] {
+function findValueProblems(value: unknown, path: string): readonly string[] {
   if (typeof value === "object" && value !== null) {
     return Object.entries(value).flatMap(([name, part]) =>
-      valueProblemsIn(part, `${place}.${name}`),
+      findValueProblems(part, `${path}.${name}`),
     );
   }
   if (typeof value === "number" && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER)) {
-    return [`${place}: this number would be rounded; expected it in quotes`];
+    return [`${path}: this number would be rounded; expected it in quotes`];
   }
   const hasVariable = typeof value === "string" && value.replaceAll("$$", "").includes("$");
   return hasVariable
-    ? [`${place}: the host would fill in its variable; expected the value itself, and $$ for a $`]
+    ? [`${path}: the host would fill in its variable; expected the value itself, and $$ for a $`]
     : [];
 }

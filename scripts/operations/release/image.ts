@@ -55,14 +55,14 @@ export async function buildImage(
       ...["--target", target],
       ...["--file", join(context, "compose/Dockerfile"), "--tag", tag, context],
     ]);
-    return await identify(tag, folder, archive);
+    return await exportAndIdentify(tag, folder, archive);
   } finally {
     await run("docker", ["image", "rm", "--force", tag]);
     await rm(folder, { recursive: true, force: true });
   }
 }
 
-async function identify(
+async function exportAndIdentify(
   tag: string,
   folder: string,
   archive: string | null,
@@ -85,7 +85,7 @@ async function identify(
 }
 
 /** @throws Error when the Dockerfile names no base */
-export function baseImageIn(dockerfile: string): string {
+export function findBaseImage(dockerfile: string): string {
   const [, image] = baseDefault.exec(dockerfile) ?? [];
   if (image !== undefined) return image;
   throw new Error("compose/Dockerfile names no base image: expected ARG NODE_IMAGE=…");
@@ -97,7 +97,7 @@ export function baseImageIn(dockerfile: string): string {
  * @returns the image with its digest; unchanged if the engine made it itself, and no registry knows
  *   it
  */
-export async function pinnedBase(image: string): Promise<string> {
+export async function pinBaseImage(image: string): Promise<string> {
   if (isByDigest(image)) return image;
   const inspect = () =>
     run("docker", ["image", "inspect", "--format={{json .RepoDigests}}", image]);
@@ -117,6 +117,6 @@ export function isByDigest(image: string): boolean {
 }
 
 /** @param image `name@sha256:…` */
-export function digestOf(image: string): string {
+export function parseImageDigest(image: string): string {
   return image.slice(image.indexOf("@") + 1);
 }

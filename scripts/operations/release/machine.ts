@@ -1,15 +1,21 @@
 /**
- * Joins the node's compose file and further services into that of one machine.
+ * Merges the node's compose file and further services into the compose file of one machine.
  *
- * All of them share one network namespace, because shared ports and `connect` listen on the loopback alone. A service
- * that only sleeps holds it: the others would lose their network if its holder restarted.
+ * All of them share one network namespace, because shared ports and `connect` listen only on the loopback. A service
+ * that only sleeps owns the namespace: the others would lose their network if its owner restarted.
  *
- * The result is written as JSON, which is YAML too. So its bytes, and the compose hash, depend on no library's style.
+ * The result is written as JSON, which is YAML too. So its bytes, and the compose hash, do not depend on a library's
+ * formatting.
  */
 import { parse } from "yaml";
 import { z } from "zod";
 import { UsageError } from "../../lib/command.ts";
-import { appComposeOf, type ClusterValues, problemsIn, withComposeFile } from "./appCompose.ts";
+import {
+  type ClusterValues,
+  findValueProblems,
+  renderAppCompose,
+  withComposeFile,
+} from "./appCompose.ts";
 import {
   connectImage,
   type FurtherServices,
@@ -40,24 +46,24 @@ const onMachine = { network_mode: `service:${machineService}` };
  * @param further undefined: the node runs alone
  * @throws RecordError, UsageError
  */
-export async function appComposeOfRelease(
+export async function renderReleaseAppCompose(
   { record, release }: { readonly record: string; readonly release: string },
   values: ClusterValues,
   further: FurtherServices | undefined,
 ): Promise<string> {
   const template = await readTemplate(record, release);
-  if (further === undefined) return appComposeOf(template, values);
+  if (further === undefined) return renderAppCompose(template, values);
   const recorded = requireRelease(await readReleases(record), release);
-  const all = valuesWith(values, further);
+  const all = addSharedPorts(values, further);
   const { SHARED_PORTS: sharedPorts = "" } = all;
-  return withComposeFile(appComposeOf(template, all), (nodeFile) =>
-    machineOf(nodeFile, withImages(further, recorded), sharedPorts),
+  return withComposeFile(renderAppCompose(template, all), (nodeFile) =>
+    buildMachineCompose(nodeFile, withImages(further, recorded), sharedPorts),
   );
 }
 
 /** Adds the services' shared ports. @throws UsageError */
-function valuesWith(values: ClusterValues, { services }: FurtherServices): ClusterValues {
-  const { DOCKER_SOCKET: socket = "", SHARED_PORTS: given = "" } = values;
+function addSharedPorts(values: ClusterValues, { services }: FurtherServices): ClusterValues {
+  const { DOCKER_SOCKET: socket = "", SHARED_PORTS: configured = "" } = values;
   for (const [name, { environment = [] }] of Object.entries(services)) {
     const variables = Array.isArray(environment) ? environment : Object.keys(environment);
     if (socket === "" || !variables.some((each) => /^DOCKER_SOCKET(=|$)/.test(each))) continue;
@@ -68,10 +74,10 @@ function valuesWith(values: ClusterValues, { services }: FurtherServices): Clust
   const ports = Object.entries(services).flatMap(([name, service]) =>
     (service["x-shared-ports"] ?? []).map((port) => `${name}:${port}`),
   );
-  const SHARED_PORTS = [...new Set([...given.split(",").filter(Boolean), ...ports])].join();
+  const SHARED_PORTS = [...new Set([...configured.split(",").filter(Boolean), ...ports])].join();
   if (SHARED_PORTS === "") return values;
   const all = { ...values, SHARED_PORTS, SHARED_PORTS_FILE: `${memberFolder}/member.env` };
-  const problems = problemsIn(all);
+  const problems = findValueProblems(all);
   if (problems.length > 0) throw new UsageError(`with x-shared-ports, ${problems.join("; ")}`);
   return all;
 }
@@ -88,13 +94,17 @@ function withImages(further: FurtherServices, { version, connect }: Release): Fu
   return { ...further, services: Object.fromEntries(services) };
 }
 
-function machineOf(nodeFile: string, further: FurtherServices, sharedPorts: string): string {
+function buildMachineCompose(
+  nodeFile: string,
+  further: FurtherServices,
+  sharedPorts: string,
+): string {
   const own = nodeFileSchema.parse(parse(nodeFile));
   const { ports, ...node } = own.services.node;
   const others = Object.entries(further.services);
   const published = [...ports, ...others.flatMap(([, service]) => service.ports ?? [])];
   const services = {
-    [machineService]: holderOf(node.image, published, sharedPorts),
+    [machineService]: buildNetworkHolder(node.image, published, sharedPorts),
     node: { ...node, ...onMachine, volumes: [...node.volumes, `${memberVolume}:${memberFolder}`] },
     ...Object.fromEntries(
       others.map(([name, { ports: _, ...service }]) => [name, { ...service, ...onMachine }]),
@@ -104,8 +114,11 @@ function machineOf(nodeFile: string, further: FurtherServices, sharedPorts: stri
   return `${JSON.stringify({ services, volumes, configs: further.configs }, null, 2)}\n`;
 }
 
-/** It writes the names of all possible slots: a missing one would be asked of the host's DNS. */
-function holderOf(image: string, ports: readonly unknown[], sharedPorts: string) {
+/**
+ * The holder adds the host names of all possible slots to /etc/hosts: a missing name would be looked up in the host's
+ * DNS.
+ */
+function buildNetworkHolder(image: string, ports: readonly unknown[], sharedPorts: string) {
   const names = new Set(
     sharedPorts.split(",").flatMap((entry) => /^[^:]+/.exec(entry.trim()) ?? []),
   );

@@ -4,10 +4,17 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
-import { templateOf } from "./appCompose.ts";
-import { type Commit, commitAt, exportCommit, fileAt } from "./commit.ts";
-import { composeHashOf, openEndsOf } from "./composeHash.ts";
-import { baseImageIn, buildImage, digestOf, isByDigest, pinnedBase, platform } from "./image.ts";
+import { buildTemplate } from "./appCompose.ts";
+import { type Commit, exportCommit, readCommit, readFileAtCommit } from "./commit.ts";
+import { computeComposeHash, findUnpinnedInputs } from "./composeHash.ts";
+import {
+  buildImage,
+  findBaseImage,
+  isByDigest,
+  parseImageDigest,
+  pinBaseImage,
+  platform,
+} from "./image.ts";
 import type { ImageIdentity } from "./oci.ts";
 import { type Release, readReleases, withRelease, writeReleases } from "./records.ts";
 
@@ -42,16 +49,16 @@ export async function makeRelease(
 ): Promise<{ readonly release: Release; readonly isNew: boolean }> {
   const { repository, record, version, revision, source, note } = request;
   const releases = await readReleases(record);
-  const commit = await commitAt(repository, revision);
+  const commit = await readCommit(repository, revision);
   await requireVersion(repository, commit, version);
-  const baseImage = await baseFor(request, commit);
+  const baseImage = await chooseBaseImage(request, commit);
   note(`release ${version} of commit ${commit.id}, on ${baseImage}`);
 
-  const image = await imageFrom(repository, commit, baseImage, source);
-  const composeFile = await fileAt(repository, commit, "compose/dstack.yaml");
-  const template = new TextEncoder().encode(templateOf(composeFile, image.image));
-  const openEnds = openEndsOf(template);
-  if (openEnds.length > 0) throw new Error(`compose/dstack.yaml: ${openEnds.join("; ")}`);
+  const image = await obtainImage(repository, commit, baseImage, source);
+  const composeFile = await readFileAtCommit(repository, commit, "compose/dstack.yaml");
+  const template = new TextEncoder().encode(buildTemplate(composeFile, image.image));
+  const unpinned = findUnpinnedInputs(template);
+  if (unpinned.length > 0) throw new Error(`compose/dstack.yaml: ${unpinned.join("; ")}`);
   const path = `releases/${version}/template.json`;
   const release: Release = {
     version,
@@ -61,7 +68,7 @@ export async function makeRelease(
     baseImage,
     ...image,
     template: path,
-    templateHash: composeHashOf(template),
+    templateHash: computeComposeHash(template),
     reproduce: `npx dstack-cluster release --check ${version}`,
   };
   const extended = withRelease(releases, release);
@@ -75,7 +82,7 @@ export async function makeRelease(
 
 /** A node logs the version of its package.json, so that must be the release's. */
 async function requireVersion(repository: string, commit: Commit, version: string): Promise<void> {
-  const text = await fileAt(repository, commit, "package.json");
+  const text = await readFileAtCommit(repository, commit, "package.json");
   const found = packageSchema.parse(JSON.parse(text)).version;
   if (found === version) return;
   throw new Error(
@@ -83,12 +90,13 @@ async function requireVersion(repository: string, commit: Commit, version: strin
   );
 }
 
-async function baseFor(
+async function chooseBaseImage(
   { repository, base, source, note }: ReleaseRequest,
   commit: Commit,
 ): Promise<string> {
-  const named = base ?? baseImageIn(await fileAt(repository, commit, "compose/Dockerfile"));
-  const pinned = source.kind === "pushed" ? named : await pinnedBase(named);
+  const named =
+    base ?? findBaseImage(await readFileAtCommit(repository, commit, "compose/Dockerfile"));
+  const pinned = source.kind === "pushed" ? named : await pinBaseImage(named);
   if (!isByDigest(pinned)) {
     note(
       `warning: ${named} has no digest: only an engine that holds this very image reproduces it`,
@@ -97,7 +105,7 @@ async function baseFor(
   return pinned;
 }
 
-async function imageFrom(
+async function obtainImage(
   repository: string,
   commit: Commit,
   baseImage: string,
@@ -106,7 +114,7 @@ async function imageFrom(
   if (source.kind === "pushed") {
     const { image, connect } = source;
     const others = connect === undefined ? {} : { connect: { image: connect, imageId: null } };
-    return { image, imageDigest: digestOf(image), imageId: null, ...others };
+    return { image, imageDigest: parseImageDigest(image), imageId: null, ...others };
   }
   const { node, connect } = await buildCommit({ repository, commit, baseImage }, source.oci);
   const named = ({ digest, imageId }: ImageIdentity) => ({
@@ -137,7 +145,7 @@ export async function buildCommit(
     const { baseImage, commit } = from;
     const sources = { context, baseImage, epochSeconds: commit.epochSeconds };
     const node = await buildImage(sources, "node", oci);
-    const dockerfile = await fileAt(from.repository, commit, "compose/Dockerfile");
+    const dockerfile = await readFileAtCommit(from.repository, commit, "compose/Dockerfile");
     if (!/ AS connect$/m.test(dockerfile)) return { node, connect: null };
     const archive = oci?.replace(/(\.tar)?$/, "-connect$1") ?? null;
     return { node, connect: await buildImage(sources, "connect", archive) };

@@ -2,14 +2,14 @@
  * `NODE_MEMORY_LIMIT`, the memory limit of a node's container. It is given like a node's variable, but the container
  * engine reads it. It stands in the text that the compose hash covers, so a host cannot set it.
  */
-import { memoryLimitBytesMin, memoryQuotaProblem } from "../../../node/src/config/quotas.ts";
+import { findMemoryQuotaProblem, memoryLimitBytesMin } from "../../../node/src/config/quotas.ts";
 import { formatMebibytes, mebibyte, readSize } from "../../../node/src/config/sizes.ts";
 
 /** V8 gives its old generation at most half of the memory. The compose file's options add this young generation. */
 const youngGenerationBytes = 96 * mebibyte;
 
 /** Also finds a memory quota with which the nodes would refuse to start. Empty values are not set. */
-export function memoryLimitProblems(limit: string, memoryQuota: string): readonly string[] {
+export function findMemoryLimitProblems(limit: string, memoryQuota: string): readonly string[] {
   if (limit === "") return [];
   const limitBytes = readSize(limit);
   if (limitBytes === undefined || limitBytes < memoryLimitBytesMin) {
@@ -18,7 +18,7 @@ export function memoryLimitProblems(limit: string, memoryQuota: string): readonl
     return [`NODE_MEMORY_LIMIT: expected ${expected}, got ${JSON.stringify(limit)}`];
   }
   const heapBytes = limitBytes / 2 + youngGenerationBytes;
-  const problem = memoryQuotaProblem(readSize(memoryQuota) ?? null, limitBytes, heapBytes);
+  const problem = findMemoryQuotaProblem(readSize(memoryQuota) ?? null, limitBytes, heapBytes);
   return problem === null ? [] : [problem];
 }
 

@@ -75,7 +75,7 @@ export async function writeLayout(saved: string, layout: string): Promise<ImageI
 /** @returns the layer's size in bytes, uncompressed */
 async function moveLayer(file: string, layout: string, digest: string): Promise<number> {
   const target = blobPath(layout, digest);
-  if ((await digestOf(file)) === digest) {
+  if ((await hashFile(file)) === digest) {
     await rename(file, target);
   } else {
     // Engines with containerd's image store save layers as they were transferred.
@@ -87,7 +87,7 @@ async function moveLayer(file: string, layout: string, digest: string): Promise<
         });
       },
     );
-    const found = await digestOf(target);
+    const found = await hashFile(target);
     if (found !== digest) throw new Error(`the layer ${file} is ${found}; expected ${digest}`);
   }
   return (await stat(target)).size;
@@ -103,7 +103,7 @@ async function writeBlob(
   return { mediaType, digest, size: bytes.length };
 }
 
-async function digestOf(file: string): Promise<string> {
+async function hashFile(file: string): Promise<string> {
   const hash = createHash("sha256");
   await pipeline(createReadStream(file), hash);
   return `sha256:${hash.digest("hex")}`;

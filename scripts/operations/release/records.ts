@@ -3,9 +3,9 @@
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
-import { readTextIfThere } from "../../../node/src/textFile.ts";
+import { readTextIfExists } from "../../../node/src/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
-import { composeHashOf } from "./composeHash.ts";
+import { computeComposeHash } from "./composeHash.ts";
 
 const sha256 = z.string().regex(/^sha256:[0-9a-f]{64}$/);
 
@@ -47,10 +47,10 @@ export class RecordError extends Error {
  * @throws RecordError if the file is not of this format
  */
 export async function readReleases(file: string): Promise<readonly Release[]> {
-  const text = readTextIfThere(file) ?? "[]";
+  const text = readTextIfExists(file) ?? "[]";
   const read = readJson(text, releasesSchema);
   if (read.ok) return read.value;
-  throw new RecordError(`${file} is no record of releases: ${read.problem}`);
+  throw new RecordError(`${file} is not a record of releases: ${read.problem}`);
 }
 
 /** @throws RecordError naming the versions that are recorded */
@@ -74,7 +74,7 @@ export async function readTemplate(record: string, version: string): Promise<Uin
   const { template, templateHash } = requireRelease(await readReleases(record), version);
   const path = join(dirname(record), template);
   const bytes = await readFile(path);
-  const found = composeHashOf(bytes);
+  const found = computeComposeHash(bytes);
   if (found === templateHash) return bytes;
   throw new RecordError(
     `${path} is not what was released: expected ${templateHash}, found ${found}`,
@@ -96,18 +96,18 @@ export function withRelease(
   if (before === undefined) return [...releases, release];
   const fields = Object.keys(release) as (keyof Release)[];
   const differing = fields.filter(
-    (field) => fieldText(before, field) !== fieldText(release, field),
+    (field) => formatField(before, field) !== formatField(release, field),
   );
   if (differing.length === 0) return null;
   const each = differing.map(
-    (field) => `${field} ${fieldText(before, field)}, now ${fieldText(release, field)}`,
+    (field) => `${field} ${formatField(before, field)}, now ${formatField(release, field)}`,
   );
   throw new RecordError(
     `release ${release.version} is recorded otherwise: ${each.join("; ")}; expected a new version`,
   );
 }
 
-function fieldText(release: Release, field: keyof Release): string {
+function formatField(release: Release, field: keyof Release): string {
   return field === "connect" ? (release.connect?.image ?? "none") : String(release[field]);
 }
 

@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 
 const execute = promisify(execFile);
 const outputBytesMax = 64 * 1024 * 1024;
-const complaintLinesMax = 20;
+const stderrLinesMax = 20;
 
 /**
  * @returns the program's output, unchanged
@@ -21,7 +21,7 @@ export async function run(
   } catch (error) {
     const { code, stderr = "" } = error as NodeJS.ErrnoException & { stderr?: string };
     if (code === "ENOENT") throw new Error(`${program} is not installed`, { cause: error });
-    const complaint = stderr.trimEnd().split("\n").slice(-complaintLinesMax).join("\n");
-    throw new Error(`${program} ${args[0]} failed: ${complaint}`, { cause: error });
+    const stderrTail = stderr.trimEnd().split("\n").slice(-stderrLinesMax).join("\n");
+    throw new Error(`${program} ${args[0]} failed: ${stderrTail}`, { cause: error });
   }
 }

@@ -1,9 +1,9 @@
 /**
- * Reads a cluster's state from its members' data directories, for those who have lost most of the machines, or whose
- * data today's nodes do not go on with. Nothing in the directories is changed.
+ * Reads a cluster's state from its members' data directories. This is for clusters that have lost most of their
+ * machines, or whose data format current nodes cannot continue from. Nothing in the directories is changed.
  *
- * A write counts as soon as one log has it. Some of these may never have been acknowledged, but none that was is left
- * out, as far as this log has it.
+ * A write counts as soon as one log has it. So the state may include writes that were never acknowledged, but it omits
+ * no acknowledged write that this log has.
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -15,11 +15,11 @@ import {
 import { readDamageId } from "../../../node/src/storage/damageMark.ts";
 import { makeSalt, sha256Bytes, sha256Chain } from "../../../node/src/storage/digest.ts";
 import { StorageError } from "../../../node/src/storage/faults.ts";
-import { readFirstRelease } from "../../../node/src/storage/firstRelease.ts";
-import { firstReleaseVersion } from "../../../node/src/storage/format.ts";
+import { readLegacyLog } from "../../../node/src/storage/firstRelease.ts";
+import { legacyFormatVersion } from "../../../node/src/storage/format.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { readLog } from "../../../node/src/storage/recovery.ts";
-import { sequencesIn } from "../../../node/src/storage/scan.ts";
+import { listSegments } from "../../../node/src/storage/scan.ts";
 import { snapshotPath } from "../../../node/src/storage/snapshots.ts";
 import { parseManifest } from "../../../node/src/storage/storeFiles/manifest.ts";
 import { readIndex } from "../../../node/src/storage/storeFiles/readIndex.ts";
@@ -28,9 +28,9 @@ import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
 import { listValueFiles } from "./directoryValues.ts";
-import { type FormerCounter, formerCounterOf } from "./formerCounter.ts";
+import { type LegacyCounter, replayLegacyCounter } from "./formerCounter.ts";
 
-export type Stored = {
+export type DirectoryState = {
   /** The node's directory that was read. */
   readonly directory: string;
   readonly revision: string;
@@ -38,17 +38,17 @@ export type Stored = {
   /** The keys in the folder's other directories, which may have a value that is damaged in this one. */
   readonly others: readonly (() => Keyspace)[];
   /** Data of the first release, which had nothing but a counter; null for all later ones. */
-  readonly counter: FormerCounter | null;
+  readonly counter: LegacyCounter | null;
 };
 
-type Loaded = Omit<Stored, "others">;
+type LoadedState = Omit<DirectoryState, "others">;
 
 /** How far a log reaches. The one with the newest term, and then the longest one, has all that was acknowledged. */
-type Read = {
+type NodeLog = {
   readonly term: number;
   readonly index: number;
   readonly damage: string | null;
-  readonly load: () => Loaded;
+  readonly load: () => LoadedState;
 };
 
 export function isDirectory(path: string): boolean {
@@ -61,13 +61,13 @@ export function isDirectory(path: string): boolean {
  * @throws UsageError if there is none; StorageError if a node uses one of them, or it cannot be read; Error if the log
  *   that reaches furthest is damaged, or most logs are
  */
-export function readDirectory(path: string, acceptLoss: boolean): Stored {
+export function readDirectory(path: string, acceptLoss: boolean): DirectoryState {
   if (!isDirectory(path)) throw new UsageError(`${path}: expected a directory`);
   const inside = readdirSync(path, { withFileTypes: true }).flatMap((entry) =>
     entry.isDirectory() ? [join(path, entry.name)] : [],
   );
-  const found = [path, ...inside].filter(isNodes).map(readNode);
-  const damaged = ({ damage }: Read) => Number(damage !== null);
+  const found = [path, ...inside].filter(isDataDirectory).map(readNode);
+  const damaged = ({ damage }: NodeLog) => Number(damage !== null);
   const [newest, ...others] = found.sort(
     (a, b) => b.term - a.term || b.index - a.index || damaged(a) - damaged(b),
   );
@@ -93,22 +93,22 @@ export function readDirectory(path: string, acceptLoss: boolean): Stored {
   return stored;
 }
 
-function isNodes(directory: string): boolean {
-  const hasLog = sequencesIn(directory).length > 0 || existsSync(snapshotPath(directory));
+function isDataDirectory(directory: string): boolean {
+  const hasLog = listSegments(directory).length > 0 || existsSync(snapshotPath(directory));
   return hasLog || readDamageId(directory) !== null;
 }
 
-function readNode(directory: string): Read {
+function readNode(directory: string): NodeLog {
   const release = lock(directory);
   try {
-    return readPresent(directory);
+    return readCurrentFormat(directory);
   } catch (error) {
     const isFirst =
       error instanceof StorageError &&
       error.fault.code === "storage.versionUnknown" &&
-      error.fault.version === firstReleaseVersion;
+      error.fault.version === legacyFormatVersion;
     if (!isFirst) throw error;
-    return readFormer(directory);
+    return readLegacyFormat(directory);
   } finally {
     release();
   }
@@ -124,10 +124,10 @@ function lock(directory: string): () => void {
   }
 }
 
-function readPresent(directory: string): Read {
+function readCurrentFormat(directory: string): NodeLog {
   const { stored, entries, damage } = readLog(directory, sha256Chain);
   const { term = 0, index = 0 } = entries.at(-1) ?? stored?.snapshot.at ?? {};
-  const load = (): Loaded => {
+  const load = (): LoadedState => {
     const machine = createStateMachine({ sha256: sha256Bytes, makeSalt });
     if (stored !== null) {
       const { state, at } = stored.snapshot;
@@ -141,28 +141,28 @@ function readPresent(directory: string): Read {
         throw new Error(`${snapshotPath(directory)} cannot be read: is it a later version's?`);
       }
     }
-    for (const entry of entries.flatMap(commandOf)) machine.apply(entry);
+    for (const entry of entries.flatMap(toCommandEntries)) machine.apply(entry);
     const { data } = machine.store();
     return { directory, revision: String(machine.committed().data), data, counter: null };
   };
   return { term, index, damage, load };
 }
 
-function readFormer(directory: string): Read {
-  const { snapshot, entries, damage } = readFirstRelease(directory, sha256Chain);
+function readLegacyFormat(directory: string): NodeLog {
+  const { snapshot, entries, damage } = readLegacyLog(directory, sha256Chain);
   const { term = 0, index = 0 } = entries.at(-1) ?? snapshot ?? {};
-  const load = (): Loaded => {
-    const counter = formerCounterOf(snapshot?.state ?? null, entries);
+  const load = (): LoadedState => {
+    const counter = replayLegacyCounter(snapshot?.state ?? null, entries);
     return { directory, revision: String(index), data: emptyKeyspace(), counter };
   };
   return { term, index, damage, load };
 }
 
-function commandOf({ index, term, timeMs, body }: Entry): CommandEntry[] {
+function toCommandEntries({ index, term, timeMs, body }: Entry): CommandEntry[] {
   return body.kind === "command" ? [{ index, term, timeMs, payload: body.payload }] : [];
 }
 
-function loadOnce({ load }: Read): () => Keyspace {
+function loadOnce({ load }: NodeLog): () => Keyspace {
   let data: Keyspace | null = null;
   return () => {
     data ??= load().data;

@@ -1,16 +1,16 @@
 /** Lists the keys of a data directory. Values are read when they are needed, so they need not fit into memory. */
-import { noBytes, startingWith } from "../../../node/src/store/bytes.ts";
+import { noBytes, prefixInterval } from "../../../node/src/store/bytes.ts";
 import { type Keyspace, visitKeys } from "../../../node/src/store/keyspace.ts";
 import { StoredVersion } from "../../../node/src/store/storedValues.ts";
 import type { Version } from "../../../node/src/store/version.ts";
 import { complain } from "../../lib/terminal.ts";
-import type { Stored } from "./directory.ts";
+import type { DirectoryState } from "./directory.ts";
 import { readValue } from "./directoryValues.ts";
-import { base64, type Saved } from "./file.ts";
-import { nameOf } from "./restore.ts";
+import { base64, type SavedKey } from "./file.ts";
+import { formatKey } from "./restore.ts";
 import type { Selection } from "./selection.ts";
 
-export type DirectoryKeys = Iterable<Saved> & {
+export type DirectoryKeys = Iterable<SavedKey> & {
   readonly length: number;
   /** The names of the keys that are left out because their values are damaged. */
   readonly damaged: readonly string[];
@@ -23,12 +23,16 @@ const namedMax = 20;
  *
  * @throws Error if a value is damaged in all directories, unless that loss is accepted
  */
-export function listKeys(stored: Stored, selection: Selection, acceptLoss: boolean): DirectoryKeys {
+export function listKeys(
+  stored: DirectoryState,
+  selection: Selection,
+  acceptLoss: boolean,
+): DirectoryKeys {
   const { directory, others } = stored;
   const { intact = [], lost = [] } = Object.groupBy(select(stored.data, selection), (version) =>
     version instanceof StoredVersion && readValue(version, others) === null ? "lost" : "intact",
   );
-  const damaged = lost.map((version) => nameOf(describe(version)));
+  const damaged = lost.map((version) => formatKey(describe(version)));
   if (damaged.length > 0) {
     const loss =
       damaged.length === 1
@@ -51,7 +55,7 @@ export function listKeys(stored: Stored, selection: Selection, acceptLoss: boole
         const value = readValue(version, others);
         if (value === null) {
           throw new Error(
-            `${directory}: the value of ${nameOf({ key })} has changed since it was checked; expected no node to use the directory`,
+            `${directory}: the value of ${formatKey({ key })} has changed since it was checked; expected no node to use the directory`,
           );
         }
         yield { key, value: value.toString("base64"), ...lease };
@@ -62,7 +66,7 @@ export function listKeys(stored: Stored, selection: Selection, acceptLoss: boole
 
 function select(data: Keyspace, selection: Selection): Version[] {
   const versions: Version[] = [];
-  visitKeys(data, startingWith(noBytes), Number.POSITIVE_INFINITY, (version) => {
+  visitKeys(data, prefixInterval(noBytes), Number.POSITIVE_INFINITY, (version) => {
     if (selection.count(describe(version))) versions.push(version);
     return true;
   });
@@ -70,7 +74,7 @@ function select(data: Keyspace, selection: Selection): Version[] {
 }
 
 /** The lease is a number, as in etcd's JSON. */
-function describe({ key, lease }: Version): Omit<Saved, "value"> {
+function describe({ key, lease }: Version): Omit<SavedKey, "value"> {
   if (lease === "") return { key: base64(key) };
   return { key: base64(key), lease: String(Buffer.from(lease, "latin1").readBigInt64BE()) };
 }

@@ -4,11 +4,11 @@
  */
 import { FileReader } from "../../../node/src/storage/storeFiles/dataFile.ts";
 import type { Manifest } from "../../../node/src/storage/storeFiles/manifest.ts";
-import { isValueOf } from "../../../node/src/storage/storeFiles/valueReader.ts";
+import { matchesValueHash } from "../../../node/src/storage/storeFiles/valueReader.ts";
 import { findVersion, type Keyspace } from "../../../node/src/store/keyspace.ts";
 import {
-  fileBytesOf,
   StoredVersion,
+  sizeInFile,
   type ValueFile,
   type ValueReader,
   ValueUnavailableError,
@@ -56,7 +56,7 @@ export function readValue(version: Version, others: readonly (() => Keyspace)[])
       copy instanceof StoredVersion
         ? readChecked(copy)
         : Buffer.from(copy.salt + (copy.value ?? ""), "latin1");
-    if (bytes !== null && isValueOf(version, bytes)) return bytes.subarray(saltBytes);
+    if (bytes !== null && matchesValueHash(version, bytes)) return bytes.subarray(saltBytes);
   }
   return null;
 }
@@ -65,8 +65,8 @@ export function readValue(version: Version, others: readonly (() => Keyspace)[])
 function readChecked(version: StoredVersion): Buffer | null {
   const { file, offset } = version;
   if (!(file instanceof ReadOnlyFile)) return null;
-  const bytes = file.content.readNow(offset, fileBytesOf(version));
+  const bytes = file.content.readNow(offset, sizeInFile(version));
   // Keys are read in their order, which may jump between more files than a process can keep open.
   file.content.close();
-  return isValueOf(version, bytes) ? bytes : null;
+  return matchesValueHash(version, bytes) ? bytes : null;
 }

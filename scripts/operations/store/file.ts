@@ -12,7 +12,7 @@ import { reasonOf } from "../../lib/failure.ts";
 import { type Input, openInput } from "./input.ts";
 
 /** Key and value in base64, as etcd's JSON has them. */
-export type Saved = {
+export type SavedKey = {
   readonly key: string;
   readonly value: string;
   /** The lease that the key had, and would have ended with. */
@@ -20,7 +20,7 @@ export type Saved = {
 };
 
 /** Keys that can be read several times. Their values need not fit into memory together. */
-export type SavedKeys = Iterable<Saved> | AsyncIterable<Saved>;
+export type SavedKeys = Iterable<SavedKey> | AsyncIterable<SavedKey>;
 
 /** @param bytes one character a byte */
 export function base64(bytes: string): string {
@@ -76,7 +76,7 @@ export type SavedFile = { readonly keys: SavedKeys; close(): Promise<void> };
  */
 export async function readSaved(
   file: string,
-  visit: (saved: Saved) => void = () => undefined,
+  visit: (saved: SavedKey) => void = () => undefined,
 ): Promise<SavedFile> {
   const input = await openInput(file).catch((error: unknown) => {
     throw new UsageError(reasonOf(error));
@@ -107,7 +107,7 @@ export async function readSaved(
 }
 
 type Line = {
-  readonly fields: Partial<Saved & { format: string; keys: number }>;
+  readonly fields: Partial<SavedKey & { format: string; keys: number }>;
   readonly number: number;
 };
 
@@ -134,14 +134,14 @@ async function* readEntries(file: string, input: Input) {
 async function* readLines(file: string, input: Input): AsyncGenerator<Line, void> {
   try {
     for await (const { text, number } of linesIn(input.read())) {
-      yield { fields: lineOf(text, number), number };
+      yield { fields: parseLine(text, number), number };
     }
   } catch (error) {
     throw new UsageError(`${file}: ${reasonOf(error)}`);
   }
 }
 
-function parseEntry(file: string, { fields, number }: Line): Saved {
+function parseEntry(file: string, { fields, number }: Line): SavedKey {
   const { key, value, lease } = fields;
   const refusal = (why: string) => new UsageError(`${file}: line ${number}: ${why}`);
   if (!isBase64(key) || !isBase64(value)) {
@@ -151,12 +151,12 @@ function parseEntry(file: string, { fields, number }: Line): Saved {
   return lease === undefined ? { key, value } : { key, value, lease };
 }
 
-/** Only the one spelling that etcd answers with: a restore compares texts. */
+/** Accepts only the canonical encoding that etcd returns, because a restore compares the encoded texts. */
 function isBase64(text: unknown): text is string {
   return typeof text === "string" && Buffer.from(text, "base64").toString("base64") === text;
 }
 
-function lineOf(text: string, number: number): object {
+function parseLine(text: string, number: number): object {
   try {
     return Object(JSON.parse(text));
   } catch {

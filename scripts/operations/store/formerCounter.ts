@@ -1,18 +1,18 @@
 /**
  * Carries the counter of the first release, commit d805584, and its idempotency keys into a new cluster.
  *
- * The same increments are made again, in their order. So each key gets the answer that it had, and a client that repeats
+ * The same increments are made again, in their order. So each key gets the response that it had, and a client that repeats
  * a call from before is not counted twice.
  */
 import { byMax, counterKey, isIncrement } from "../../../node/src/stateMachine/counter.ts";
-import { readFormerState, windowEntries } from "../../../node/src/stateMachine/former.ts";
+import { readLegacyState, windowEntries } from "../../../node/src/stateMachine/former.ts";
 import { decodeRequest } from "../../../node/src/stateMachine/request.ts";
-import type { FormerEntry } from "../../../node/src/storage/firstRelease.ts";
+import type { LegacyEntry } from "../../../node/src/storage/firstRelease.ts";
 import type { Etcd } from "./etcd.ts";
 import { base64 } from "./file.ts";
 import { RestoreError } from "./restore.ts";
 
-type Keyed = {
+type KeyedIncrement = {
   readonly key: string;
   readonly by: number;
   /** The counter's value after this increment. */
@@ -20,19 +20,19 @@ type Keyed = {
   readonly index: number;
 };
 /** `keys` in the order in which they came. */
-export type FormerCounter = { readonly count: number; readonly keys: readonly Keyed[] };
+export type LegacyCounter = { readonly count: number; readonly keys: readonly KeyedIncrement[] };
 
 const service = "counter";
 
 /** @param state as of the entry before the first one; null: the counter was not raised before */
-export function formerCounterOf(
+export function replayLegacyCounter(
   state: Uint8Array | null,
-  entries: readonly Pick<FormerEntry, "index" | "payload">[],
-): FormerCounter {
-  const before = state === null ? { count: 0, keys: [] } : readFormerState(state);
+  entries: readonly Pick<LegacyEntry, "index" | "payload">[],
+): LegacyCounter {
+  const before = state === null ? { count: 0, keys: [] } : readLegacyState(state);
   if (before === null) throw new Error("the snapshot holds no counter: is it damaged?");
   let { count } = before;
-  const keys = new Map<string, Keyed>();
+  const keys = new Map<string, KeyedIncrement>();
   for (const { key, index, command, outcome } of before.keys) {
     if (outcome.kind === "refused") continue;
     const by = Number(command.slice(service.length + 1));
@@ -53,8 +53,8 @@ export function formerCounterOf(
 
 type Step = { readonly by: number; readonly key: string | null; readonly value: number };
 
-/** The increments that lead to the same counter and answers. Those without a key are taken together. */
-export function stepsOf({ count, keys }: FormerCounter): readonly Step[] {
+/** The increments that lead to the same counter and responses. Those without a key are merged. */
+export function planIncrements({ count, keys }: LegacyCounter): readonly Step[] {
   const steps: Step[] = [];
   let value = 0;
   const raiseTo = (target: number): void => {
@@ -76,18 +76,19 @@ export function stepsOf({ count, keys }: FormerCounter): readonly Step[] {
 type Counter = { readonly value?: string; readonly version: string };
 
 /**
- * Goes on where an earlier call broke off: each increment writes the counter's key once, so its version tells how many
- * were made.
+ * Resumes after an interrupted call: each increment writes the counter's key once, so the key's version is the number
+ * of increments made.
  *
- * @throws RestoreError if the counter was raised otherwise, before anything is changed; or if it broke off
+ * @throws RestoreError if something else has incremented the counter, before anything is changed; or if this call is
+ * interrupted
  */
-export async function restoreCounter(etcd: Etcd, former: FormerCounter): Promise<void> {
-  const steps = stepsOf(former);
+export async function restoreCounter(etcd: Etcd, legacy: LegacyCounter): Promise<void> {
+  const steps = planIncrements(legacy);
   const key = base64(counterKey);
   const { kvs = [] } = (await etcd.ask("kv/range", { key })) as { readonly kvs?: Counter[] };
-  const [held] = kvs;
-  const made = Number(held?.version ?? 0);
-  const value = Buffer.from(held?.value ?? "", "base64").toString();
+  const [stored] = kvs;
+  const made = Number(stored?.version ?? 0);
+  const value = Buffer.from(stored?.value ?? "", "base64").toString();
   if (made > 0 && String(steps[made - 1]?.value) !== value) {
     throw new RestoreError(
       `the counter was raised to ${value} already: expected a new cluster, so that repeated increments get the answers they had`,
@@ -98,8 +99,8 @@ export async function restoreCounter(etcd: Etcd, former: FormerCounter): Promise
     try {
       await etcd.increment(step.by, step.key);
     } catch (error) {
-      const far = `${at} of ${steps.length} increments are done: the same command again goes on from there`;
-      throw new RestoreError(`${(error as Error).message}; ${far}`, { cause: error });
+      const progress = `${at} of ${steps.length} increments are done: the same command again goes on from there`;
+      throw new RestoreError(`${(error as Error).message}; ${progress}`, { cause: error });
     }
   }
 }

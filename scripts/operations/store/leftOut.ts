@@ -18,20 +18,23 @@ export function countLeftOut(leftOut: LeftOut, key: string): void {
   leftOut.set(prefix, (leftOut.get(prefix) ?? 0) + 1);
 }
 
-/** @param again the command that includes them; each line below it completes that command */
-export function leftOutLines(leftOut: LeftOut, again: string): readonly string[] {
+/** @param command the command that includes them; each line below it completes that command */
+export function formatLeftOut(leftOut: LeftOut, command: string): readonly string[] {
   if (leftOut.size === 0) return [];
   const all = [...leftOut.values()].reduce((sum, count) => sum + count, 0);
   // Anybody may have written keys there, and there could be a line for each.
   const named = leftOut.size <= linesMax ? [...leftOut] : [[servicesPrefix, all] as const];
-  const rows = named.map(([prefix, count]) => [`--prefix ${shellWord(prefix)}`, keysText(count)]);
+  const rows = named.map(([prefix, count]) => [
+    `--prefix ${shellWord(prefix)}`,
+    formatKeyCount(count),
+  ]);
   const were = all === 1 ? "was" : "were";
   return [
-    `${keysText(all)} below ${servicesPrefix}, where services keep their data, ${were} left out. ${again}:`,
+    `${formatKeyCount(all)} below ${servicesPrefix}, where services keep their data, ${were} left out. ${command}:`,
     ...columns(rows).map((row) => `  ${row}`),
   ];
 }
 
-export function keysText(count: number): string {
+export function formatKeyCount(count: number): string {
   return count === 1 ? "1 key" : `${count} keys`;
 }

@@ -1,70 +1,74 @@
 /**
- * Restores saved keys. A key that has the saved value already is skipped, so a restore that broke off can simply be
+ * Restores saved keys. A key that has the saved value already is skipped, so an interrupted restore can simply be
  * repeated.
  */
 import { UnknownOutcomeError } from "../../target/failover.ts";
 import type { Etcd } from "./etcd.ts";
-import type { Saved, SavedKeys } from "./file.ts";
+import type { SavedKey, SavedKeys } from "./file.ts";
 
 /** etcd's limits are 128 operations and 1.5 MiB. */
 const opsMax = 128;
 const bytesMax = 1_024 * 1_024;
-/** How many members may fail while one lot is put. */
+/** How many members may fail while one batch is put. */
 const failuresMax = 5;
 
-type Found = { readonly value?: string; readonly mod_revision: string };
+type StoredValue = { readonly value?: string; readonly mod_revision: string };
 type Txn = {
   readonly succeeded?: boolean;
-  readonly responses?: readonly { readonly response_range?: { readonly kvs?: readonly Found[] } }[];
+  readonly responses?: readonly {
+    readonly response_range?: { readonly kvs?: readonly StoredValue[] };
+  }[];
 };
 
 /** How to treat keys that hold other values. */
-export type Others = "refuse" | "keep" | "overwrite";
+export type ConflictPolicy = "refuse" | "keep" | "overwrite";
 
-export type Restored = {
+export type RestoreResult = {
   readonly put: number;
   readonly there: number;
   /** Keys that hold other values, and were left as they are. */
   readonly kept: readonly string[];
 };
 
-/** The restore was refused or broke off. The message says how much was done. */
+/** The restore was refused or interrupted. The message says how much was done. */
 export class RestoreError extends Error {
   override readonly name = "RestoreError";
 }
 
-/** @throws RestoreError if keys hold other values that are to be refused, before any is put; or if it broke off */
+/**
+ * @throws RestoreError if keys hold other values and the policy is "refuse", before any is put; or if it is interrupted
+ */
 export async function restoreKeys(
   etcd: Etcd,
   saved: SavedKeys & { readonly length: number },
-  others: Others,
-): Promise<Restored> {
-  if (others === "refuse") await refuseOthers(etcd, saved);
+  others: ConflictPolicy,
+): Promise<RestoreResult> {
+  if (others === "refuse") await refuseConflicts(etcd, saved);
   const kept: string[] = [];
   let put = 0;
   let done = 0;
   try {
-    for await (const lot of lotsOf(saved)) {
-      const came = await putLot(etcd, lot, others);
-      put += came.put;
-      kept.push(...came.kept);
-      done += lot.length;
+    for await (const batch of toBatches(saved)) {
+      const result = await putBatch(etcd, batch, others);
+      put += result.put;
+      kept.push(...result.kept);
+      done += batch.length;
     }
   } catch (error) {
     const isFull = (error as Error).message.includes("database space exceeded");
     const first = isFull ? "raise the quota that the nodes' logs name, and " : "";
     const rest = `${first}the same command again goes on from there`;
-    const far = `${done} of ${saved.length} keys are done: ${rest}`;
-    throw new RestoreError(`${(error as Error).message}; ${far}`, { cause: error });
+    const progress = `${done} of ${saved.length} keys are done: ${rest}`;
+    throw new RestoreError(`${(error as Error).message}; ${progress}`, { cause: error });
   }
   return { put, there: done - put - kept.length, kept };
 }
 
-async function refuseOthers(etcd: Etcd, saved: SavedKeys): Promise<void> {
+async function refuseConflicts(etcd: Etcd, saved: SavedKeys): Promise<void> {
   const others: string[] = [];
-  for await (const lot of lotsOf(saved)) {
-    const found = await look(etcd, lot);
-    others.push(...lot.filter((each, at) => isOther(each, found[at])).map(nameOf));
+  for await (const batch of toBatches(saved)) {
+    const found = await readCurrentValues(etcd, batch);
+    others.push(...batch.filter((each, at) => isConflict(each, found[at])).map(formatKey));
   }
   if (others.length === 0) return;
   const some = others.slice(0, 3).join(", ");
@@ -77,19 +81,19 @@ async function refuseOthers(etcd: Etcd, saved: SavedKeys): Promise<void> {
  * Puts all keys if each is still as it was seen, or else none. If a member fails meanwhile, the keys are read again to
  * see whether they were put. Should its transaction arrive late, the comparisons let only one of the two succeed.
  */
-async function putLot(
+async function putBatch(
   etcd: Etcd,
-  lot: readonly Saved[],
-  others: Others,
-): Promise<Omit<Restored, "there">> {
+  batch: readonly SavedKey[],
+  others: ConflictPolicy,
+): Promise<Omit<RestoreResult, "there">> {
   let failures = 0;
   /** Number of keys in the last transaction whose outcome is unknown. */
   let unconfirmed = 0;
   for (;;) {
-    const found = await look(etcd, lot);
-    const other = lot.filter((each, at) => isOther(each, found[at])).map(nameOf);
+    const found = await readCurrentValues(etcd, batch);
+    const other = batch.filter((each, at) => isConflict(each, found[at])).map(formatKey);
     if (other.length > 0 && others === "refuse") throw new Error(`${other[0]} was put meanwhile`);
-    const due = lot.flatMap(({ key, value }, at) =>
+    const due = batch.flatMap(({ key, value }, at) =>
       found[at] === undefined || (others === "overwrite" && (found[at].value ?? "") !== value)
         ? [{ key, value, mod_revision: found[at]?.mod_revision ?? "0" }]
         : [],
@@ -111,33 +115,36 @@ async function putLot(
 }
 
 /** The present value of each key; undefined: the key does not exist. */
-async function look({ ask }: Etcd, lot: readonly Saved[]): Promise<readonly (Found | undefined)[]> {
-  const success = lot.map(({ key }) => ({ request_range: { key } }));
+async function readCurrentValues(
+  { ask }: Etcd,
+  batch: readonly SavedKey[],
+): Promise<readonly (StoredValue | undefined)[]> {
+  const success = batch.map(({ key }) => ({ request_range: { key } }));
   const { responses = [] } = (await ask("kv/txn", { success })) as Txn;
-  return lot.map((_, at) => responses[at]?.response_range?.kvs?.[0]);
+  return batch.map((_, at) => responses[at]?.response_range?.kvs?.[0]);
 }
 
-function isOther({ value }: Saved, found: Found | undefined): boolean {
+function isConflict({ value }: SavedKey, found: StoredValue | undefined): boolean {
   return found !== undefined && (found.value ?? "") !== value;
 }
 
-export function nameOf({ key }: Pick<Saved, "key">): string {
+export function formatKey({ key }: Pick<SavedKey, "key">): string {
   return JSON.stringify(Buffer.from(key, "base64").toString());
 }
 
-async function* lotsOf(saved: SavedKeys): AsyncGenerator<readonly Saved[]> {
-  let lot: Saved[] = [];
+async function* toBatches(saved: SavedKeys): AsyncGenerator<readonly SavedKey[]> {
+  let batch: SavedKey[] = [];
   let bytes = 0;
   for await (const each of saved) {
-    // Base64 is a third longer than the bytes. The guard has the key once more.
+    // Base64 is a third longer than the bytes. The comparison repeats the key.
     const size = each.key.length * 2 + each.value.length;
-    if (lot.length === opsMax || (lot.length > 0 && bytes + size > bytesMax)) {
-      yield lot;
-      lot = [];
+    if (batch.length === opsMax || (batch.length > 0 && bytes + size > bytesMax)) {
+      yield batch;
+      batch = [];
       bytes = 0;
     }
-    lot.push(each);
+    batch.push(each);
     bytes += size;
   }
-  if (lot.length > 0) yield lot;
+  if (batch.length > 0) yield batch;
 }

@@ -1,8 +1,8 @@
 /** Reads all keys at one revision, however long that takes. */
-import { bytesOf, startingWith } from "../../../node/src/store/bytes.ts";
+import { prefixInterval, toBytes } from "../../../node/src/store/bytes.ts";
 import { toUtf8 } from "../../../node/src/store/utf8.ts";
 import type { Etcd } from "./etcd.ts";
-import { base64, type Saved } from "./file.ts";
+import { base64, type SavedKey } from "./file.ts";
 import { countLeftOut, type LeftOut, servicesPrefix } from "./leftOut.ts";
 
 type KeyValue = { readonly key: string; readonly value?: string; readonly lease?: string };
@@ -30,11 +30,11 @@ const zero = "\0";
  *
  * @param key in base64
  */
-export function isAskedFor(key: string, prefix: string): boolean {
+export function matchesPrefix(key: string, prefix: string): boolean {
   const bytes = Buffer.from(key, "base64").toString("latin1");
   return prefix === ""
     ? !bytes.startsWith(servicesPrefix)
-    : bytes.startsWith(bytesOf(toUtf8(prefix)));
+    : bytes.startsWith(toBytes(toUtf8(prefix)));
 }
 
 /**
@@ -42,20 +42,20 @@ export function isAskedFor(key: string, prefix: string): boolean {
  * @returns `leftOut` is complete once `keys` have been read
  */
 export async function readKeys({ ask }: Etcd, prefix: string) {
-  const asked = rangeOf(prefix);
+  const range = prefixRange(prefix);
   // All pages are read at the revision of this one.
-  const { revision } = (await readPage(ask, { ...asked, keys_only: true }, 1)).header;
+  const { revision } = (await readPage(ask, { ...range, keys_only: true }, 1)).header;
   const leftOut: LeftOut = new Map();
-  // A range around the cluster's own keys passes them over, except in earlier releases. So they are read by themselves.
+  // A range that spans the cluster's own keys skips them, except in earlier releases. So they are read separately.
   const isAround = servicesPrefix.startsWith(prefix) && prefix !== servicesPrefix;
 
-  async function* keys(): AsyncGenerator<Saved> {
-    for await (const saved of keysIn(ask, { ...asked, revision })) {
-      if (!isAround || isAskedFor(saved.key, "")) yield saved;
+  async function* keys(): AsyncGenerator<SavedKey> {
+    for await (const saved of readRange(ask, { ...range, revision })) {
+      if (!isAround || matchesPrefix(saved.key, "")) yield saved;
     }
     if (!isAround) return;
-    const own = { ...rangeOf(servicesPrefix), revision, keys_only: prefix === "" };
-    for await (const saved of keysIn(ask, own)) {
+    const own = { ...prefixRange(servicesPrefix), revision, keys_only: prefix === "" };
+    for await (const saved of readRange(ask, own)) {
       if (prefix === "") countLeftOut(leftOut, saved.key);
       else yield saved;
     }
@@ -64,12 +64,12 @@ export async function readKeys({ ask }: Etcd, prefix: string) {
   return { revision, keys: keys(), leftOut };
 }
 
-function rangeOf(prefix: string): Range {
-  const { from, to } = startingWith(bytesOf(toUtf8(prefix)));
+function prefixRange(prefix: string): Range {
+  const { from, to } = prefixInterval(toBytes(toUtf8(prefix)));
   return { key: base64(from === "" ? zero : from), range_end: base64(to ?? zero) };
 }
 
-async function* keysIn(ask: Etcd["ask"], range: Range): AsyncGenerator<Saved> {
+async function* readRange(ask: Etcd["ask"], range: Range): AsyncGenerator<SavedKey> {
   let page = await readPage(ask, range, 1);
   let limit = 16;
   for (;;) {

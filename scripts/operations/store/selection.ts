@@ -1,14 +1,14 @@
 /** Selects keys from a file or a data directory by --prefix and --leased, and counts those that it leaves out. */
-import type { Saved } from "./file.ts";
+import type { SavedKey } from "./file.ts";
 import { countLeftOut, type LeftOut } from "./leftOut.ts";
-import { isAskedFor } from "./save.ts";
+import { matchesPrefix } from "./save.ts";
 
-type Named = Pick<Saved, "key" | "lease">;
+type KeyWithLease = Pick<SavedKey, "key" | "lease">;
 
 export type Selection = {
-  includes(key: Named): boolean;
+  includes(key: KeyWithLease): boolean;
   /** Call this once for each key. @returns whether it is included */
-  count(key: Named): boolean;
+  count(key: KeyWithLease): boolean;
   readonly counts: {
     readonly included: number;
     readonly leasedLeftOut: number;
@@ -18,15 +18,15 @@ export type Selection = {
 
 export function createSelection(prefix: string, withLeased: boolean): Selection {
   const counts = { included: 0, leasedLeftOut: 0, servicesLeftOut: new Map<string, number>() };
-  const includes = ({ key, lease }: Named) =>
-    isAskedFor(key, prefix) && (withLeased || lease === undefined);
+  const includes = ({ key, lease }: KeyWithLease) =>
+    matchesPrefix(key, prefix) && (withLeased || lease === undefined);
   return {
     includes,
-    count(named) {
-      const isIncluded = includes(named);
+    count(saved) {
+      const isIncluded = includes(saved);
       if (isIncluded) counts.included += 1;
-      else if (isAskedFor(named.key, prefix)) counts.leasedLeftOut += 1;
-      else if (prefix === "") countLeftOut(counts.servicesLeftOut, named.key);
+      else if (matchesPrefix(saved.key, prefix)) counts.leasedLeftOut += 1;
+      else if (prefix === "") countLeftOut(counts.servicesLeftOut, saved.key);
       return isIncluded;
     },
     counts,

@@ -1,35 +1,35 @@
-/** Checks that a quote speaks for this member, through this boot key, on this cluster, now. */
+/** Checks that a quote is bound to this member, this boot key and this cluster, and that it is fresh. */
 import type { Evidence } from "../../../node/src/tee/appraise.ts";
 import { check } from "../../../node/src/tee/check.ts";
 import { ageByChain } from "../../../node/src/tee/freshness.ts";
 import { statementChecks } from "../../../node/src/tee/statement.ts";
-import type { Presented, Standards } from "./evidenceTypes.ts";
-import { type Finding, failed, findingOf, ok } from "./finding.ts";
+import type { AttestationPolicy, PresentedEvidence } from "./evidenceTypes.ts";
+import { type Finding, failed, ok, toFinding } from "./finding.ts";
 
 /** Half of the report data: the statement takes the first half, the nonce the second. */
 const halfDigits = 64;
 
 /** @throws ChainError if the block cannot be looked up */
-export async function bindingFindings(
+export async function checkBinding(
   { proof, quote }: Evidence,
-  { member, nonce }: Pick<Presented, "member" | "nonce">,
-  standards: Standards,
+  { member, nonce }: Pick<PresentedEvidence, "member" | "nonce">,
+  standards: AttestationPolicy,
 ): Promise<readonly Finding[]> {
-  const saidNonce = quote.reportData.slice(halfDigits);
+  const quotedNonce = quote.reportData.slice(halfDigits);
   // Computed again, for the contract's wallet and the verifier's own chain and contract.
   const expected = { quote, proof: { ...proof, wallet: member.id } };
-  const statement = [...statementChecks(expected, standards.cluster, saidNonce)];
+  const statement = [...statementChecks(expected, standards.cluster, quotedNonce)];
   return [
-    findingOf("roster", check("wallet", member.id, proof.wallet)),
-    ...statement.map((one) => findingOf("roster", one)),
-    findingOf("freshness", check("nonce", nonce, saidNonce)),
-    ...(await blockFindings(proof, standards)),
+    toFinding("roster", check("wallet", member.id, proof.wallet)),
+    ...statement.map((one) => toFinding("roster", one)),
+    toFinding("freshness", check("nonce", nonce, quotedNonce)),
+    ...(await checkBlock(proof, standards)),
   ];
 }
 
-async function blockFindings(
+async function checkBlock(
   { blockNumber, blockHash }: Evidence["proof"],
-  { head, blockAt, maxAgeMs }: Standards,
+  { head, blockAt, maxAgeMs }: AttestationPolicy,
 ): Promise<readonly Finding[]> {
   const named = BigInt(blockNumber);
   const block = await blockAt(named);

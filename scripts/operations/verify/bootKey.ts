@@ -8,65 +8,66 @@
 import type { BootKey, MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
-import { rosterOf, type SavedRoster } from "../receipts/roster.ts";
+import { type SavedRoster, toSavedRoster } from "../receipts/roster.ts";
 import { verifyReceipt } from "../receipts/verify.ts";
 import type { ClusterOnChain } from "./contract.ts";
 import { type Finding, failed, ok, skipped } from "./finding.ts";
-import type { Fetched, logPageSchema, MembersAnswer } from "./node.ts";
+import type { Fetched, logPageSchema, MembersResponse } from "./node.ts";
 
-export type AskNode = {
+export type LogClient = {
   readonly log: (from: number, limit: number) => Promise<Fetched<LogPage>>;
-  /** The answer's text. */
+  /** The response's body. */
   readonly receipt: (index: number) => Promise<Fetched<unknown>>;
 };
 type LogPage = ReturnType<typeof logPageSchema.parse>;
 
-export type BootKeyQuestion = {
+export type BootKeyCheck = {
   readonly member: MemberRecord;
   readonly quoted: BootKey;
   readonly cluster: ClusterOnChain;
-  /** The answer of each member about all of them. */
-  readonly rosters: readonly MembersAnswer[];
+  /** Each member's response to `GET /members`. */
+  readonly rosters: readonly MembersResponse[];
   /** The member's own commit index, where the search begins. */
   readonly lastIndex: number;
-  readonly node: AskNode;
+  readonly node: LogClient;
 };
 
 const name = "boot key";
 
-export async function bootKeyFinding(question: BootKeyQuestion): Promise<Finding> {
-  const { member, quoted, cluster, rosters } = question;
+export async function checkBootKey(input: BootKeyCheck): Promise<Finding> {
+  const { member, quoted, cluster, rosters } = input;
   // Each member counts once, however many rows it gives. Pending ones have nothing to compare.
   const named = rosters.flatMap((rows) => {
     const row = rows.find(({ wallet, role }) => wallet === member.id && role !== "pending");
     return row === undefined ? [] : [row];
   });
   const agreeing = named.filter(({ bootKey }) => bootKey === quoted).length;
-  const word = `${agreeing} of ${named.length} members that answered say so`;
+  const agreement = `${agreeing} of ${named.length} members that answered say so`;
   if (agreeing < quorumSize(cluster.members.length)) {
     const others = [...new Set(named.map(({ bootKey }) => bootKey))].filter(
       (key) => key !== quoted,
     );
     const expected = others[0] ?? `one that ${quorumSize(cluster.members.length)} members name`;
-    return failed("roster", name, { expected, actual: `${quoted}; ${word}` });
+    return failed("roster", name, { expected, actual: `${quoted}; ${agreement}` });
   }
-  if (member.bootKey === quoted) return ok("roster", name, `the contract's; ${word}`);
-  const entry = await entryThatNames(question);
-  if (typeof entry === "string") return skipped("roster", name, `not proven: ${entry}; ${word}`);
+  if (member.bootKey === quoted) return ok("roster", name, `the contract's; ${agreement}`);
+  const entry = await proveRejoin(input);
+  if (typeof entry === "string")
+    return skipped("roster", name, `not proven: ${entry}; ${agreement}`);
   const { index, signers } = entry;
   const proven = `named by entry ${index}, whose receipt ${signers} members signed`;
-  return ok("roster", name, `${proven}; ${word}`);
+  return ok("roster", name, `${proven}; ${agreement}`);
 }
 
-type Naming = { readonly index: number; readonly signers: number };
+type RejoinProof = { readonly index: number; readonly signers: number };
 
-async function entryThatNames(question: BootKeyQuestion): Promise<Naming | string> {
-  const { member, quoted, cluster, node } = question;
-  const index = await indexOfRejoin(question);
+async function proveRejoin(input: BootKeyCheck): Promise<RejoinProof | string> {
+  const { member, quoted, cluster, node } = input;
+  const index = await findRejoinIndex(input);
   if (typeof index === "string") return index;
   const receipt = await node.receipt(index);
   if (receipt.kind === "none") return receipt.reason;
-  const verdict = await verifyReceipt(JSON.stringify(receipt.value), savedRoster(cluster));
+  const verdict = await verifyReceipt(JSON.stringify(receipt.value), clusterToRoster(cluster));
   const failures = verdict.steps.filter(({ result }) => result === "failed");
   if (failures.length > 0) {
     return `the receipt of entry ${index} fails at ${failures.map(({ step }) => step).join(", ")}`;
@@ -81,14 +82,14 @@ const pageLength = 1_000;
 const pagesMax = 30;
 
 /** The log's records only hint at the place to look. The receipt is what counts. */
-async function indexOfRejoin(question: BootKeyQuestion): Promise<number | string> {
-  const { member, quoted, lastIndex, node } = question;
+async function findRejoinIndex(input: BootKeyCheck): Promise<number | string> {
+  const { member, quoted, lastIndex, node } = input;
   let to = lastIndex;
   for (let page = 0; page < pagesMax && to > 0; page += 1) {
     const from = Math.max(1, to - pageLength + 1);
-    const answer = await node.log(from, to - from + 1);
-    if (answer.kind === "none") return answer.reason;
-    const { entries, firstIndex } = answer.value;
+    const response = await node.log(from, to - from + 1);
+    if (response.kind === "none") return response.reason;
+    const { entries, firstIndex } = response.value;
     const found = entries.findLast((entry) => isRejoin(entry, member.id, quoted));
     if (found !== undefined) return found.index;
     if (from <= firstIndex) return `no entry from ${firstIndex} on names it`;
@@ -111,8 +112,8 @@ function isRejoin(
   );
 }
 
-function savedRoster({ block, view, members, ...contract }: ClusterOnChain): SavedRoster {
-  return rosterOf({
+function clusterToRoster({ block, view, members, ...contract }: ClusterOnChain): SavedRoster {
+  return toSavedRoster({
     chainId: contract.chainId,
     contract: contract.contract as `0x${string}`,
     contractVersion: contract.contractVersion,

@@ -1,20 +1,20 @@
-/** Checks whether a member's answers came directly from its enclave, or passed somebody who could change them. */
+/** Checks whether a member's responses came directly from its enclave, or through somebody who could change them. */
 import { noTlsKey } from "../../../node/src/runtime/attestation.ts";
 import type { TlsPeer } from "../../target/request.ts";
 import { type Finding, failed, ok, skipped } from "./finding.ts";
 
 /**
  * @param tlsKey from the member's proof; another finding says whether its quote holds it
- * @param peers the peer of every connection that brought an answer of this member
+ * @param peers the peer of every connection that delivered a response of this member
  */
-export function channelFinding(tlsKey: string, peers: readonly (TlsPeer | null)[]): Finding {
+export function checkChannel(tlsKey: string, peers: readonly (TlsPeer | null)[]): Finding {
   if (tlsKey === noTlsKey)
-    return skipped("channel", name, `not the enclave's own: ${endOf(peers)}`);
+    return skipped("channel", name, `not the enclave's own: ${describeTermination(peers)}`);
   const other = peers.find((peer) => peer?.key !== tlsKey);
-  if (other === undefined) return ok("channel", name, pinOf(tlsKey));
-  const actual = other === null ? "plain HTTP" : pinOf(other.key);
+  if (other === undefined) return ok("channel", name, formatPin(tlsKey));
+  const actual = other === null ? "plain HTTP" : formatPin(other.key);
   return failed("channel", name, {
-    expected: pinOf(tlsKey),
+    expected: formatPin(tlsKey),
     actual: `${actual}: somebody ends TLS in between`,
   });
 }
@@ -22,18 +22,18 @@ export function channelFinding(tlsKey: string, peers: readonly (TlsPeer | null)[
 const name = "TLS key";
 
 /** In the form that curl and others take. */
-export function pinOf(tlsKey: string): string {
+export function formatPin(tlsKey: string): string {
   return `sha256//${Buffer.from(tlsKey, "hex").toString("base64")}`;
 }
 
-function endOf(peers: readonly (TlsPeer | null)[]): string {
+function describeTermination(peers: readonly (TlsPeer | null)[]): string {
   const peer = peers.find((one) => one !== null);
   if (peer === undefined || peers.includes(null)) {
     return "over plain HTTP, whoever is in between can change answers";
   }
   // If the name is empty, Node.js gives no subject, whatever its types say.
   const { subject = "", subjectAltName } = peer.certificate;
-  const whose = subjectAltName ?? subject.replaceAll("\n", ", ");
-  const worth = peer.isVouchedFor ? "" : ", for which no authority vouches,";
-  return `whoever holds the certificate of ${whose}${worth} can change answers`;
+  const holder = subjectAltName ?? subject.replaceAll("\n", ", ");
+  const caveat = peer.isVouchedFor ? "" : ", for which no authority vouches,";
+  return `whoever holds the certificate of ${holder}${caveat} can change answers`;
 }

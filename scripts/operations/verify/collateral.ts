@@ -1,7 +1,6 @@
 /**
  * Chooses a verifier's source of collateral. All collateral is signed and dated, so it may come
- * from anyone. But a member could choose the oldest that is still valid, from before its platform
- * was found wanting. So the newest that any member serves counts for all of them.
+ * from anyone. But a member could choose the oldest that is still valid, from before its platform was marked out of date. So the newest that any member serves counts for all of them.
  */
 
 import type { Collateral } from "../../../node/src/tee/collateral/collateral.ts";
@@ -15,7 +14,7 @@ import type { Certificate } from "../../../node/src/tee/quote/certificates.ts";
 import { nameOfModel } from "../../../node/src/tee/quote/pck.ts";
 import { QuoteError, unverifiable } from "../../../node/src/tee/quote/quote.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import type { Standards } from "./evidenceTypes.ts";
+import type { AttestationPolicy } from "./evidenceTypes.ts";
 
 export type SourceOptions = {
   /** Asked instead of the members; undefined: their collateral is used. */
@@ -26,17 +25,17 @@ export type SourceOptions = {
 };
 
 /** Intel's own service, which is open to anyone. */
-const intelsService = "https://api.trustedservices.intel.com";
+const intelPcsUrl = "https://api.trustedservices.intel.com";
 
 /** @returns a function from the members' collateral to the collateral for checking their quotes */
-export function collateralSource(
+export function createCollateralSource(
   options: SourceOptions,
-): (served: readonly Collateral[]) => Standards["collateralFor"] {
+): (served: readonly Collateral[]) => AttestationPolicy["collateralFor"] {
   const { pccs, timeoutMs, root, rootIsIntels } = options;
-  const url = pccs ?? (rootIsIntels ? intelsService : null);
+  const url = pccs ?? (rootIsIntels ? intelPcsUrl : null);
   const fetched = new Map<string, Promise<Collateral>>();
   return (served) => {
-    const known = pccs === undefined ? served.flatMap((one) => signedBelow(root, one)) : [];
+    const known = pccs === undefined ? served.flatMap((one) => keepIfSignedBy(root, one)) : [];
     return async (pck) => {
       const newest = newestFor(pck, known);
       if (newest !== null) return newest;
@@ -56,7 +55,7 @@ export function collateralSource(
 }
 
 /** Empty if it was changed, or has another root. That says nothing about the server's own quote. */
-function signedBelow(root: Certificate, served: Collateral): readonly KnownCollateral[] {
+function keepIfSignedBy(root: Certificate, served: Collateral): readonly KnownCollateral[] {
   try {
     return [knownCollateral(served, root)];
   } catch (error) {

@@ -37,14 +37,14 @@ export type ClusterOnChain = Shown & {
 export type Contract = {
   /** Host and port of each endpoint. Paths are left out, because they may hold API keys. */
   readonly endpoints: readonly string[];
-  /** @throws ChainError if an endpoint is away, they disagree, or it is another contract */
+  /** @throws ChainError if an endpoint is unreachable, they disagree, or it is another contract */
   readonly read: () => Promise<ClusterOnChain>;
   /** The block of that number; null if there is none. @throws ChainError */
   readonly blockAt: (number: bigint) => Promise<Block | null>;
   readonly readAdmission: ReadAdmission;
 };
 
-type Answer =
+type EndpointResult =
   | { readonly kind: "cluster"; readonly cluster: Omit<ClusterOnChain, "contract">; text: string }
   | { readonly kind: "other"; readonly text: string };
 
@@ -56,7 +56,7 @@ export function openContract(endpoints: readonly Endpoint[], address: string): C
   const quorum = endpoints.length;
   let newestNumber = 0n;
 
-  async function ask(endpoint: Endpoint): Promise<Answer> {
+  async function readFromEndpoint(endpoint: Endpoint): Promise<EndpointResult> {
     const [id, code] = await Promise.all([
       endpoint.call("eth_chainId", []).then((one) => answerAs(hexNumber, one, "eth_chainId")),
       endpoint
@@ -71,7 +71,7 @@ export function openContract(endpoints: readonly Endpoint[], address: string): C
       return { kind: "other", text: `on chain ${chainId}, ${identified.problem}` };
     }
     const { version: contractVersion } = identified;
-    const snapshot = await readerOf(endpoint).snapshot();
+    const snapshot = await getReader(endpoint).snapshot();
     const text = `${chainId} ${codeHash} ${snapshot.text}`;
     return {
       kind: "cluster",
@@ -80,7 +80,7 @@ export function openContract(endpoints: readonly Endpoint[], address: string): C
     };
   }
 
-  function readerOf(endpoint: Endpoint): ContractReader {
+  function getReader(endpoint: Endpoint): ContractReader {
     const reader = readers.get(endpoint);
     if (reader === undefined) throw new Error(`no reader for ${endpoint.name}`);
     return reader;
@@ -89,10 +89,13 @@ export function openContract(endpoints: readonly Endpoint[], address: string): C
   return {
     endpoints: endpoints.map(({ name }) => name),
     async read() {
-      const answer = await agree(endpoints, quorum, { ask, keyOf: ({ text }) => text });
-      if (answer.kind === "other") throw wrongContract(contract, answer.text);
-      newestNumber = answer.cluster.block.number;
-      return { ...answer.cluster, contract };
+      const result = await agree(endpoints, quorum, {
+        ask: readFromEndpoint,
+        keyOf: ({ text }) => text,
+      });
+      if (result.kind === "other") throw wrongContract(contract, result.text);
+      newestNumber = result.cluster.block.number;
+      return { ...result.cluster, contract };
     },
     blockAt: (number) =>
       agree(endpoints, quorum, {

@@ -1,8 +1,8 @@
 /**
- * Appraises a member's answer to `GET /attestation?nonce=`, by the node's own rules.
+ * Appraises a member's response to `GET /attestation?nonce=`, by the node's own rules.
  *
- * Everything that the answer claims is compared with the contract as read here, with the root and the policy that the
- * caller chose, and with the caller's nonce. If a member relays another's answer, or an old one, the quote lacks its
+ * Everything that the response claims is compared with the contract as read here, with the root and the policy that the
+ * caller chose, and with the caller's nonce. If a member relays another's response, or an old one, the quote lacks its
  * wallet or this nonce.
  */
 import { hexToBytes } from "@noble/hashes/utils";
@@ -26,14 +26,14 @@ import { type Pck, readPck } from "../../../node/src/tee/quote/pck.ts";
 import { parseQuote, QuoteError } from "../../../node/src/tee/quote/quote.ts";
 import type { TcbState } from "../../../node/src/tee/quote/tcbLevels.ts";
 import { evidenceOf } from "../../../node/src/tee/verifyBoot.ts";
-import { bindingFindings } from "./binding.ts";
-import type { Presented, Standards } from "./evidenceTypes.ts";
-import { type Finding, failed, findingOf, type Group, ok, skipped } from "./finding.ts";
+import { checkBinding } from "./binding.ts";
+import type { AttestationPolicy, PresentedEvidence } from "./evidenceTypes.ts";
+import { type Finding, failed, type Group, ok, skipped, toFinding } from "./finding.ts";
 
-/** The standards for a quote over any text. */
-export type QuoteStandards = Omit<Standards, "cluster" | "head" | "blockAt" | "maxAgeMs">;
+/** The policy for a quote over any text. */
+export type QuotePolicy = Omit<AttestationPolicy, "cluster" | "head" | "blockAt" | "maxAgeMs">;
 
-export type Appraised = {
+export type Appraisal = {
   readonly findings: readonly Finding[];
   /** null: it could not be read. */
   readonly proof: BootProof | null;
@@ -42,24 +42,27 @@ export type Appraised = {
 };
 
 /** @throws ChainError if the contract or a block cannot be read */
-export async function appraise(presented: Presented, standards: Standards): Promise<Appraised> {
-  const evidence = evidenceIn(presented.answer);
+export async function appraise(
+  presented: PresentedEvidence,
+  standards: AttestationPolicy,
+): Promise<Appraisal> {
+  const evidence = tryParseEvidence(presented.answer);
   if (evidence instanceof QuoteError) return unreadable(evidence);
-  const trust = await trustIn(evidence, standards);
+  const trust = await checkChainOfTrust(evidence, standards);
   const findings = [
     ...trust.findings,
-    ...grouped(platformChecks(evidence)),
-    ...(await admissionFindings(evidence, trust.state, presented.member, standards, (reference) =>
+    ...toGroupedFindings(platformChecks(evidence)),
+    ...(await checkAdmission(evidence, trust.state, presented.member, standards, (reference) =>
       admissionChecks(evidence, reference),
     )),
-    ...(await bindingFindings(evidence, presented, standards)),
+    ...(await checkBinding(evidence, presented, standards)),
   ];
-  return { findings, proof: evidence.proof, ownRoot: rootNameOf(evidence.pck) };
+  return { findings, proof: evidence.proof, ownRoot: findRootName(evidence.pck) };
 }
 
 /** A quote over something other than the member's identity. */
-export type Quoted = {
-  readonly member: Presented["member"];
+export type MemberQuote = {
+  readonly member: PresentedEvidence["member"];
   /** Lower-case hex. */
   readonly quote: string;
   readonly eventLog: string;
@@ -72,16 +75,16 @@ export type Quoted = {
  * @throws QuoteError if something cannot be read; ChainError if the contract cannot be
  */
 export async function appraiseQuote(
-  { member, quote: hex, eventLog }: Quoted,
-  standards: QuoteStandards,
+  { member, quote: hex, eventLog }: MemberQuote,
+  standards: QuotePolicy,
 ): Promise<{ readonly findings: readonly Finding[]; readonly reportData: string }> {
   const quote = parseQuote(hexToBytes(hex));
   const evidence = { quote, pck: readPck(quote), log: readEventLog(eventLog) };
-  const trust = await trustIn({ proof: { quote: hex }, pck: evidence.pck }, standards);
+  const trust = await checkChainOfTrust({ proof: { quote: hex }, pck: evidence.pck }, standards);
   const findings = [
     ...trust.findings,
-    ...grouped(platformChecks(evidence)),
-    ...(await admissionFindings(evidence, trust.state, member, standards, (reference) =>
+    ...toGroupedFindings(platformChecks(evidence)),
+    ...(await checkAdmission(evidence, trust.state, member, standards, (reference) =>
       machineChecks(evidence, reference),
     )),
   ];
@@ -89,18 +92,18 @@ export async function appraiseQuote(
 }
 
 /** The findings for a member without evidence: every check that would have been made. */
-export function notPresented(reason: string): readonly Finding[] {
+export function missingEvidenceFindings(reason: string): readonly Finding[] {
   const none = { expected: "an answer to GET /attestation", actual: reason };
-  return [failed(trustGroup, "attestation", none), ...withoutEvidence(reason)];
+  return [failed(trustGroup, "attestation", none), ...skipEvidenceChecks(reason)];
 }
 
-function unreadable({ message }: QuoteError): Appraised {
+function unreadable({ message }: QuoteError): Appraisal {
   const found = { expected: "a proof with a TDX quote and its event log", actual: message };
-  const findings = [failed(trustGroup, "attestation", found), ...withoutEvidence(message)];
+  const findings = [failed(trustGroup, "attestation", found), ...skipEvidenceChecks(message)];
   return { findings, proof: null, ownRoot: null };
 }
 
-function withoutEvidence(reason: string): readonly Finding[] {
+function skipEvidenceChecks(reason: string): readonly Finding[] {
   return [
     skipped(trustGroup, chainCheck, reason),
     skipped("measurements", "compose hash", reason),
@@ -108,7 +111,7 @@ function withoutEvidence(reason: string): readonly Finding[] {
   ];
 }
 
-function evidenceIn(answer: unknown): Evidence | QuoteError {
+function tryParseEvidence(answer: unknown): Evidence | QuoteError {
   try {
     return evidenceOf(answer as BootProof);
   } catch (error) {
@@ -119,16 +122,16 @@ function evidenceIn(answer: unknown): Evidence | QuoteError {
 
 type Trust = { readonly findings: readonly Finding[]; readonly state: TcbState | null };
 
-async function trustIn(
+async function checkChainOfTrust(
   { proof, pck }: { readonly proof: Pick<BootProof, "quote">; readonly pck: Pck },
-  { root, nowMs, collateralFor }: QuoteStandards,
+  { root, nowMs, collateralFor }: QuotePolicy,
 ): Promise<Trust> {
   try {
     // This comes before the request for collateral, for which a forged quote could name any model.
     expectPck(pck, root);
     const collateral = await collateralFor(pck);
-    const question = { quote: proof.quote, collateral, root: root.x509.toString(), atMs: nowMs };
-    const state = await verifyChainOfTrust(question);
+    const request = { quote: proof.quote, collateral, root: root.x509.toString(), atMs: nowMs };
+    const state = await verifyChainOfTrust(request);
     return { findings: [ok(trustGroup, chainCheck, `signed, up to ${nameOf(root)}`)], state };
   } catch (error) {
     if (!(error instanceof QuoteError)) throw error;
@@ -153,11 +156,11 @@ function untrusted({
   return { findings: [finding, ...rest], state: null };
 }
 
-async function admissionFindings(
+async function checkAdmission(
   { log, pck }: Pick<Evidence, "log" | "pck">,
   trust: TcbState | null,
-  member: Presented["member"],
-  { readAdmission, policy, composeHashes }: QuoteStandards,
+  member: PresentedEvidence["member"],
+  { readAdmission, policy, composeHashes }: QuotePolicy,
   checksBy: (reference: Reference) => readonly Check[],
 ): Promise<readonly Finding[]> {
   const { composeHash, osImageHash } = log.facts;
@@ -179,7 +182,7 @@ async function admissionFindings(
     actual: composeHash ?? "none",
   };
   const all = composeHashes.length === 0 ? checks : [...checks, own];
-  return grouped(all).map((finding) =>
+  return toGroupedFindings(all).map((finding) =>
     trust === null && finding.check.startsWith("TCB status")
       ? skipped(finding.group, finding.check, "unknown without a chain of trust")
       : finding,
@@ -201,11 +204,11 @@ const groupsByCheck: Readonly<Record<string, Group>> = {
   "KMS root": "roster",
 };
 
-function grouped(checks: readonly Check[]): readonly Finding[] {
-  return checks.map((check) => findingOf(groupsByCheck[check.name] ?? "measurements", check));
+function toGroupedFindings(checks: readonly Check[]): readonly Finding[] {
+  return checks.map((check) => toFinding(groupsByCheck[check.name] ?? "measurements", check));
 }
 
-function rootNameOf({ chain }: Pck): string | null {
+function findRootName({ chain }: Pck): string | null {
   const subject = chain.at(-1)?.x509.subject ?? "";
   return /^CN=(.*)$/m.exec(subject)?.[1] ?? null;
 }

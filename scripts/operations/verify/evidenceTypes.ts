@@ -7,7 +7,7 @@ import type { Certificate } from "../../../node/src/tee/quote/certificates.ts";
 import type { Pck } from "../../../node/src/tee/quote/pck.ts";
 
 /** The standards by which a member's evidence is judged. */
-export type Standards = {
+export type AttestationPolicy = {
   readonly cluster: { readonly chainId: number; readonly contract: string };
   /** The newest block, as the verifier's endpoints show it. */
   readonly head: Block;
@@ -25,7 +25,7 @@ export type Standards = {
   readonly collateralFor: (pck: Pck) => Promise<Collateral>;
 };
 
-export type Presented = {
+export type PresentedEvidence = {
   /** The member's record in the contract. */
   readonly member: Pick<MemberRecord, "id" | "instanceId">;
   /** 32 bytes, hex: the value that the member was asked to put into its quote. */

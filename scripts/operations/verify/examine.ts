@@ -5,23 +5,28 @@ import { createCheckpointSignerRecoverer } from "../../../node/src/chain/signed/
 import type { BootKey, MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { type AskNode, bootKeyFinding } from "./bootKey.ts";
-import { channelFinding } from "./channel.ts";
+import { checkBootKey, type LogClient } from "./bootKey.ts";
+import { checkChannel } from "./channel.ts";
 import type { ClusterOnChain } from "./contract.ts";
-import { type Appraised, appraise, notPresented } from "./evidence.ts";
-import type { Standards } from "./evidenceTypes.ts";
+import { type Appraisal, appraise, missingEvidenceFindings } from "./evidence.ts";
+import type { AttestationPolicy } from "./evidenceTypes.ts";
 import { type Finding, failed, hasFailed, skipped } from "./finding.ts";
-import type { Gathered, Subject } from "./gather.ts";
-import { compareLogs, type LogComparison, type Word, wordsOf } from "./logRoot.ts";
-import { type AttestationAnswer, logPageSchema } from "./node.ts";
-import { rosterFindings } from "./roster.ts";
+import type { ClusterResponses, MemberResponses } from "./gather.ts";
+import {
+  compareLogs,
+  type LogComparison,
+  type MemberCheckpoint,
+  verifyCheckpointSignatures,
+} from "./logRoot.ts";
+import { type AttestationResponse, logPageSchema } from "./node.ts";
+import { checkRoster } from "./roster.ts";
 
 export type MemberVerdict = {
   readonly slot: number;
   readonly wallet: MemberId;
   /** The URL at which it was asked. */
   readonly endpoint: string;
-  /** False: the member did not answer at all, so nothing could be checked. */
+  /** False: the member did not respond at all, so nothing could be checked. */
   readonly answers: boolean;
   readonly passes: boolean;
   readonly findings: readonly Finding[];
@@ -42,31 +47,33 @@ export type Verdict = {
 };
 
 export type Examination = {
-  readonly standards: Standards;
+  readonly standards: AttestationPolicy;
   readonly cluster: ClusterOnChain;
   readonly nodeUrl: string | null;
   /** Signed checkpoints of earlier rounds. The call adds those of this one. */
-  readonly words: Word[];
+  readonly words: MemberCheckpoint[];
 };
 
 export async function examine(
-  { subjects, elsewhere }: Gathered,
+  { subjects, elsewhere }: ClusterResponses,
   examination: Examination,
 ): Promise<Verdict> {
   const { cluster, words, nodeUrl } = examination;
   const other = elsewhere?.kind === "member" ? [elsewhere.subject] : [];
   const all = [...subjects, ...other];
-  const foreign = await Promise.all(all.map((subject) => takeWords(subject, cluster, words)));
-  const answering = subjects.filter(({ attestation }) => attestation.kind === "answer");
+  const foreign = await Promise.all(
+    all.map((subject) => collectCheckpoints(subject, cluster, words)),
+  );
+  const responding = subjects.filter(({ attestation }) => attestation.kind === "answer");
   const logs = compareLogs(
-    { members: answering.map(({ member }) => member.id), rosterSize: cluster.members.length },
+    { members: responding.map(({ member }) => member.id), rosterSize: cluster.members.length },
     words,
     cluster.view,
   );
   const verdicts = await Promise.all(
     all.map(async (subject, at): Promise<MemberVerdict> => {
       const { member, endpoint } = subject;
-      const { findings, ownRoot } = await examineOne(subject, { subjects, examination, logs });
+      const { findings, ownRoot } = await examineMember(subject, { subjects, examination, logs });
       const signed = foreign[at] ?? [];
       const every = [...findings, ...signed];
       const passes = !hasFailed(every);
@@ -94,14 +101,18 @@ export async function examine(
 }
 
 /** Adds the checkpoints that the member signed, and reports those that it did not. */
-async function takeWords(
-  { member, attestation }: Subject,
+async function collectCheckpoints(
+  { member, attestation }: MemberResponses,
   cluster: ClusterOnChain,
-  words: Word[],
+  words: MemberCheckpoint[],
 ): Promise<readonly Finding[]> {
   if (attestation.kind === "none") return [];
   const recover = createCheckpointSignerRecoverer(cluster);
-  const taken = await wordsOf(member.id, attestation.value.checkpoints ?? [], recover);
+  const taken = await verifyCheckpointSignatures(
+    member.id,
+    attestation.value.checkpoints ?? [],
+    recover,
+  );
   words.push(...taken.words);
   const expected = `checkpoints signed by ${member.id}`;
   return taken.foreign.map((actual) =>
@@ -109,73 +120,73 @@ async function takeWords(
   );
 }
 
-type Among = {
-  readonly subjects: readonly Subject[];
+type ExaminationContext = {
+  readonly subjects: readonly MemberResponses[];
   readonly examination: Examination;
   readonly logs: LogComparison;
 };
 
-async function examineOne(
-  subject: Subject,
-  { subjects, examination, logs }: Among,
-): Promise<Pick<Appraised, "findings" | "ownRoot">> {
+async function examineMember(
+  subject: MemberResponses,
+  { subjects, examination, logs }: ExaminationContext,
+): Promise<Pick<Appraisal, "findings" | "ownRoot">> {
   const { attestation } = subject;
   if (attestation.kind === "none") {
     const findings = [
-      ...notPresented(attestation.reason),
+      ...missingEvidenceFindings(attestation.reason),
       skipped("roster", "members", attestation.reason),
       skipped("same log root", "log root", attestation.reason),
     ];
     return { findings, ownRoot: null };
   }
   try {
-    return await examineAnswer(subject, attestation.value, { subjects, examination, logs });
+    return await examineResponse(subject, attestation.value, { subjects, examination, logs });
   } catch (error) {
-    // A bad answer costs only its own member the verdict.
+    // A bad response fails only its own member.
     const found = { expected: "answers that can be judged", actual: reasonOf(error) };
     return { findings: [failed("chain of trust", "examination", found)], ownRoot: null };
   }
 }
 
-async function examineAnswer(
-  subject: Subject,
-  answer: AttestationAnswer,
-  { subjects, examination, logs }: Among,
-): Promise<Pick<Appraised, "findings" | "ownRoot">> {
+async function examineResponse(
+  subject: MemberResponses,
+  response: AttestationResponse,
+  { subjects, examination, logs }: ExaminationContext,
+): Promise<Pick<Appraisal, "findings" | "ownRoot">> {
   const { member, nonce } = subject;
   const { standards, cluster } = examination;
-  const appraised = await appraise({ member, nonce, answer }, standards);
+  const appraised = await appraise({ member, nonce, answer: response }, standards);
   const { proof } = appraised;
   const keys =
     proof === null
       ? []
       : [
-          await bootKeyOf(proof.bootKey, subject, { subjects, examination }),
+          await examineBootKey(proof.bootKey, subject, { subjects, examination }),
           // This comes last, because by now the member has been asked everything.
-          channelFinding(proof.tlsKey, subject.line.peers()),
+          checkChannel(proof.tlsKey, subject.line.peers()),
         ];
   const findings = [
     ...appraised.findings,
     ...keys,
-    ...rosterFindings(member, subject, cluster),
+    ...checkRoster(member, subject, cluster),
     ...(logs.findings.get(member.id) ?? []),
   ];
   return { findings, ownRoot: appraised.ownRoot };
 }
 
-async function bootKeyOf(
+async function examineBootKey(
   quoted: BootKey,
-  { member, line, status }: Subject,
-  { subjects, examination }: Pick<Among, "subjects" | "examination">,
+  { member, line, status }: MemberResponses,
+  { subjects, examination }: Pick<ExaminationContext, "subjects" | "examination">,
 ): Promise<Finding> {
   const { cluster } = examination;
   const reported = subjects.flatMap(({ members }) =>
     members.kind === "answer" ? [members.value] : [],
   );
-  const node: AskNode = {
+  const node: LogClient = {
     log: (from, limit) => line.ask(logPageSchema, `/log?from=${from}&limit=${limit}`),
     receipt: (index) => line.ask(z.unknown(), `/receipts/${index}`),
   };
   const lastIndex = status.kind === "answer" ? (status.value.commitIndex ?? 0) : 0;
-  return await bootKeyFinding({ member, quoted, cluster, rosters: reported, lastIndex, node });
+  return await checkBootKey({ member, quoted, cluster, rosters: reported, lastIndex, node });
 }

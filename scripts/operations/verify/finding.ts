@@ -1,4 +1,4 @@
-/** The result of one question about a member, or about the cluster. */
+/** The result of one check of a member, or of the cluster. */
 import type { Check } from "../../../node/src/tee/check.ts";
 
 /** The groups of checks for every member, in the order of the tables. */
@@ -21,7 +21,7 @@ export type Finding = {
   readonly actual: string;
 };
 
-export function findingOf(group: Group, { name, ok, expected, actual }: Check): Finding {
+export function toFinding(group: Group, { name, ok, expected, actual }: Check): Finding {
   return { group, check: name, result: ok ? "ok" : "failed", expected, actual };
 }
 

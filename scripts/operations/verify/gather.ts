@@ -1,79 +1,79 @@
-/** Asks every member that the contract lists, at the endpoint that the contract lists. */
+/** Queries every member that the contract lists, at its registered endpoint. */
 import { randomBytes } from "node:crypto";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import type { ClusterOnChain } from "./contract.ts";
 import {
-  type AttestationAnswer,
+  type AttestationResponse,
   attestationSchema,
+  createNodeClient,
   type Fetched,
-  type Line,
-  lineTo,
-  type MembersAnswer,
+  type MembersResponse,
   membersSchema,
-  type StatusAnswer,
+  type NodeClient,
+  type StatusResponse,
   statusSchema,
 } from "./node.ts";
 
-export type Subject = {
+export type MemberResponses = {
   readonly member: MemberRecord;
   /** The URL at which it was asked. */
   readonly endpoint: string;
-  /** Random, and used only for this question: 32 bytes, hex. */
+  /** Random, and used only for this request: 32 bytes, hex. */
   readonly nonce: string;
-  readonly line: Line;
-  readonly attestation: Fetched<AttestationAnswer>;
-  readonly status: Fetched<StatusAnswer>;
-  readonly members: Fetched<MembersAnswer>;
+  readonly line: NodeClient;
+  readonly attestation: Fetched<AttestationResponse>;
+  readonly status: Fetched<StatusResponse>;
+  readonly members: Fetched<MembersResponse>;
 };
 
-/** The answer at a URL that the contract does not list, and the member that it claims to be. */
-export type Elsewhere =
-  | { readonly kind: "member"; readonly subject: Subject }
+/** The response from a URL that the contract does not list, and the member that it claims to be. */
+export type UnlistedNode =
+  | { readonly kind: "member"; readonly subject: MemberResponses }
   | { readonly kind: "nobody"; readonly reason: string };
 
-export type Gathered = {
-  readonly subjects: readonly Subject[];
+export type ClusterResponses = {
+  readonly subjects: readonly MemberResponses[];
   /** null: the given node is one of the subjects, or none was given. */
-  readonly elsewhere: Elsewhere | null;
+  readonly elsewhere: UnlistedNode | null;
 };
 
-export async function gather(
+export async function queryMembers(
   { members }: ClusterOnChain,
   { nodeUrl, timeoutMs }: { readonly nodeUrl: string | null; readonly timeoutMs: number },
-): Promise<Gathered> {
-  const isListed = members.some(({ endpoint }) => originOf(endpoint) === originOf(nodeUrl));
+): Promise<ClusterResponses> {
+  const isListed = members.some(({ endpoint }) => parseOrigin(endpoint) === parseOrigin(nodeUrl));
   const [subjects, elsewhere] = await Promise.all([
     Promise.all(
       members.map(async (member) => {
         const { endpoint } = member;
-        return { member, endpoint, ...(await askAll(endpoint, timeoutMs)) };
+        return { member, endpoint, ...(await queryNode(endpoint, timeoutMs)) };
       }),
     ),
-    nodeUrl === null || isListed ? null : askElsewhere(members, nodeUrl, timeoutMs),
+    nodeUrl === null || isListed ? null : queryUnlistedNode(members, nodeUrl, timeoutMs),
   ]);
   return { subjects, elsewhere };
 }
 
-async function askElsewhere(
+async function queryUnlistedNode(
   members: readonly MemberRecord[],
   endpoint: string,
   timeoutMs: number,
-): Promise<Elsewhere> {
-  const answers = await askAll(endpoint, timeoutMs);
-  const { attestation } = answers;
+): Promise<UnlistedNode> {
+  const responses = await queryNode(endpoint, timeoutMs);
+  const { attestation } = responses;
   if (attestation.kind === "none") return { kind: "nobody", reason: attestation.reason };
   const { wallet } = attestation.value;
   const member = members.find(({ id }) => id === wallet);
-  if (member !== undefined) return { kind: "member", subject: { member, endpoint, ...answers } };
+  if (member !== undefined) return { kind: "member", subject: { member, endpoint, ...responses } };
   return { kind: "nobody", reason: `it answers for ${wallet}, whom the contract does not list` };
 }
 
-async function askAll(
+async function queryNode(
   endpoint: string,
   timeoutMs: number,
-): Promise<Omit<Subject, "member" | "endpoint">> {
+): Promise<Omit<MemberResponses, "member" | "endpoint">> {
   const nonce = randomBytes(32).toString("hex");
-  const line = lineTo(endpoint, timeoutMs);
+  const line = createNodeClient(endpoint, timeoutMs);
   const [attestation, status, listed] = await Promise.all([
     line.ask(attestationSchema, `/attestation?nonce=${nonce}`),
     line.ask(statusSchema, "/status"),
@@ -82,6 +82,6 @@ async function askAll(
   return { nonce, line, attestation, status, members: listed };
 }
 
-function originOf(url: string | null): string | null {
+function parseOrigin(url: string | null): string | null {
   return url === null ? null : (URL.parse(url)?.origin ?? null);
 }

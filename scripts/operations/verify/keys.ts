@@ -1,7 +1,7 @@
 /**
  * Checks whether a key for sealing requests belongs to a member.
  *
- * Safety assumes: the RPC endpoint tells the truth about the contract. Whoever handed the key on is not believed.
+ * Safety assumes: the RPC endpoint reports the contract honestly. Whoever delivered the key is not trusted.
  */
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { signerOfText } from "../../../node/src/chain/signed/signatures.ts";
@@ -13,9 +13,9 @@ import {
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { collateralSource } from "./collateral.ts";
+import { createCollateralSource } from "./collateral.ts";
 import { openContract } from "./contract.ts";
-import { DisprovedError, expectVouched } from "./vouched.ts";
+import { DisprovedError, requireAttested } from "./vouched.ts";
 
 export type Trusted = {
   /** An endpoint of the chain, and the membership contract there. */
@@ -29,7 +29,7 @@ export type Trusted = {
 
 const timeoutMs = 10_000;
 
-const isAt = (endpoint: string, url: string): boolean =>
+const isSameOrigin = (endpoint: string, url: string): boolean =>
   URL.canParse(endpoint) && new URL(endpoint).origin === new URL(url).origin;
 
 /**
@@ -37,7 +37,7 @@ const isAt = (endpoint: string, url: string): boolean =>
  *
  * @returns a check that resolves if the key is a member's. It rejects with DisprovedError if no member on the contract's
  * roster has signed it as its own, no machine that runs what the contract allows vouches for it, or it is the relay's;
- * and with another Error if that cannot be told now
+ * and with another Error if that cannot be decided now
  */
 export function checkKeysBy({
   rpc,
@@ -48,7 +48,7 @@ export function checkKeysBy({
   const contract = openContract([rpcEndpoint(rpc, 0, timeoutMs)], address);
   const root = readRoot(Buffer.from(pem));
   const rootIsIntels = pem === intelRoot;
-  const collateralFor = collateralSource({ pccs, timeoutMs, root, rootIsIntels })([]);
+  const collateralFor = createCollateralSource({ pccs, timeoutMs, root, rootIsIntels })([]);
   return async ({ member, config, signature, quote, eventLog }, relay) => {
     const refuse = (why: string): never => {
       throw new DisprovedError(`the key of ${member}: ${why}`);
@@ -56,19 +56,19 @@ export function checkKeysBy({
     const { chainId, contract: own, members, block } = await contract.read();
     const listed = members.find(({ id, revoked }) => id === member && !revoked);
     if (listed === undefined) return refuse("the contract lists no such member");
-    const relaying = members.find(({ endpoint }) => isAt(endpoint, relay));
-    // At another URL, the relay's host could pass itself off as another member, and have its own answer accepted.
+    const relaying = members.find(({ endpoint }) => isSameOrigin(endpoint, relay));
+    // At another URL, the relay's host could pass itself off as another member, and have its own response accepted.
     if (relaying === undefined) {
       return refuse(
         `nobody can tell it from the relay's: the contract lists no member at ${relay}`,
       );
     }
     if (relaying.id === member) refuse("it is the relay's");
-    const word = memberWord(
+    const statement = memberWord(
       "privacy",
       keyStatementText({ chainId, contract: own, member, config }),
     );
-    const signer = signerOfText(word, signature);
+    const signer = signerOfText(statement, signature);
     if (signer !== member) refuse(`expected that member's signature, got ${signer}'s`);
     const standards = {
       root,
@@ -79,7 +79,7 @@ export function checkKeysBy({
       nowMs: Math.max(Date.now(), block.timestampMs),
     } as const;
     const quoted = { member: listed, quote, eventLog };
-    await expectVouched(word, quoted, standards).catch((error: unknown) => {
+    await requireAttested(statement, quoted, standards).catch((error: unknown) => {
       if (error instanceof DisprovedError) return refuse(error.message);
       throw new Error(`the key of ${member}: ${reasonOf(error)}`, { cause: error });
     });

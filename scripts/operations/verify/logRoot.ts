@@ -20,13 +20,13 @@ import { sha256Chain } from "../../../node/src/storage/digest.ts";
 import { type Finding, failed, ok, skipped } from "./finding.ts";
 
 /** One member's signed checkpoint. The signature was recovered to the member's wallet. */
-export type Word = SignedCheckpoint & { readonly wallet: MemberId };
+export type MemberCheckpoint = SignedCheckpoint & { readonly wallet: MemberId };
 
-/** Checkpoints that cannot be of the same log. They convict a member, or the cluster. */
+/** Checkpoints that cannot belong to the same log. They prove that a member, or the cluster, is faulty. */
 export type Fork = {
   readonly beginning: Hash;
   readonly index: number;
-  readonly words: readonly Word[];
+  readonly words: readonly MemberCheckpoint[];
 };
 
 export type LogComparison = {
@@ -39,15 +39,15 @@ export type LogComparison = {
 };
 
 /** Keeps the checkpoints that the member signed, and reports the others. */
-export async function wordsOf(
+export async function verifyCheckpointSignatures(
   wallet: MemberId,
   signed: readonly { readonly checkpoint: unknown; readonly signature: string }[],
   recover: RecoverCheckpointSigner,
-): Promise<{ readonly words: readonly Word[]; readonly foreign: readonly string[] }> {
-  const words: Word[] = [];
+): Promise<{ readonly words: readonly MemberCheckpoint[]; readonly foreign: readonly string[] }> {
+  const words: MemberCheckpoint[] = [];
   const foreign: string[] = [];
-  for (const { checkpoint: given, signature } of signed) {
-    const checkpoint = given as Checkpoint;
+  for (const { checkpoint: claimed, signature } of signed) {
+    const checkpoint = claimed as Checkpoint;
     const signer = await recover(checkpoint, signature);
     if (signer === wallet) words.push({ wallet, checkpoint, signature });
     else foreign.push(`index ${checkpoint.index}, signed by ${signer ?? "nobody"}`);
@@ -57,80 +57,87 @@ export async function wordsOf(
 
 /**
  * @param roster.members the members that answered, of `rosterSize`
- * @param words the members' statements, in any order; repeated ones are looked at once
+ * @param words the members' statements, in any order; duplicates are ignored
  */
 export function compareLogs(
   roster: { readonly members: readonly MemberId[]; readonly rosterSize: number },
-  words: readonly Word[],
+  words: readonly MemberCheckpoint[],
   { anchor, beginnings }: Pick<ContractView, "anchor" | "beginnings">,
 ): LogComparison {
   const { members } = roster;
-  const isLater = laterIn(beginnings);
-  const newest = newestBy(isLater);
-  const places = placesOf(words);
-  const forks = [...places.values()].filter(isFork).map(forkOf);
+  const isLater = createIsLater(beginnings);
+  const newest = createFindNewest(isLater);
+  const places = groupByPosition(words);
+  const forks = [...places.values()].filter(isFork).map(toFork);
   const common = newest(
     [...places.values()].filter(
-      (there) => !isFork(there) && members.every((id) => signedBy(there, id)),
+      (group) => !isFork(group) && members.every((id) => signedBy(group, id)),
     ),
   );
-  const newestOf = (id: MemberId) => newest([...places.values()].filter((at) => signedBy(at, id)));
+  const findNewestSigned = (id: MemberId) =>
+    newest([...places.values()].filter((at) => signedBy(at, id)));
   const latest = newest([...places.values()]);
   const anchored =
     anchor !== null && (latest === null || isLater(anchor, latest)) ? anchor : latest;
   const laggards = members.filter((id) => {
-    const own = newestOf(id);
+    const own = findNewestSigned(id);
     return own !== null && anchored !== null && isLater(anchored, own);
   });
   const findings = members.map((id) => {
-    const own = newestOf(id);
+    const own = findNewestSigned(id);
     const all = { ...roster, places, anchor, common, own, newest };
-    return [id, [rootFinding(id, all), ...anchorFinding(id, all)]] as const;
+    return [id, [checkLogRoot(id, all), ...checkAnchor(id, all)]] as const;
   });
   return { findings: new Map(findings), forks, common, laggards };
 }
 
-type Place = readonly Word[];
-type Places = ReadonlyMap<string, Place>;
-type Compared = {
+type CheckpointGroup = readonly MemberCheckpoint[];
+type CheckpointGroups = ReadonlyMap<string, CheckpointGroup>;
+type ComparisonContext = {
   readonly members: readonly MemberId[];
   readonly rosterSize: number;
-  readonly places: Places;
+  readonly places: CheckpointGroups;
   readonly anchor: Anchor | null;
   readonly common: Checkpoint | null;
   readonly own: Checkpoint | null;
-  readonly newest: Newest;
+  readonly newest: FindNewest;
 };
-type Newest = (places: readonly Place[]) => Checkpoint | null;
+type FindNewest = (places: readonly CheckpointGroup[]) => Checkpoint | null;
 
 const check = "log root";
 
-function rootFinding(id: MemberId, compared: Compared): Finding {
+function checkLogRoot(id: MemberId, compared: ComparisonContext): Finding {
   const { members, rosterSize, places, common, own, newest } = compared;
   const fork = [...places.values()].find(
-    (there) => isFork(there) && dissents(there, id, rosterSize),
+    (group) => isFork(group) && dissents(group, id, rosterSize),
   );
-  if (fork !== undefined) return forked(fork, id);
-  if (own === null) return uncompared(id, compared, "no checkpoint that it signed");
+  if (fork !== undefined) return forkFinding(fork, id);
+  if (own === null) return uncomparedFinding(id, compared, "no checkpoint that it signed");
   if (common !== null && members.length > 1) {
-    return same(`${describe(common)}, as all ${members.length} that answered signed it`);
+    return sameRootFinding(`${describe(common)}, as all ${members.length} that answered signed it`);
   }
-  const shared = [...places.values()].filter((there) => agreeing(there, id).length > 1);
-  const best = newest(shared.map((there) => there.filter(({ wallet }) => wallet === id)));
-  if (best === null) return uncompared(id, compared, `its newest is at index ${own.index}`);
-  const others = agreeing(places.get(keyOf(best)) ?? [], id).length - 1;
-  return same(`${describe(best)}, as ${others} other of ${members.length} that answered signed it`);
+  const shared = [...places.values()].filter((group) => findAgreeing(group, id).length > 1);
+  const best = newest(shared.map((group) => group.filter(({ wallet }) => wallet === id)));
+  if (best === null) return uncomparedFinding(id, compared, `its newest is at index ${own.index}`);
+  const others = findAgreeing(places.get(positionKey(best)) ?? [], id).length - 1;
+  return sameRootFinding(
+    `${describe(best)}, as ${others} other of ${members.length} that answered signed it`,
+  );
 }
 
 /** The member cannot be compared, so finding no fault does not mean that there is none. */
-function uncompared(id: MemberId, { rosterSize, places, anchor, own }: Compared, actual: string) {
+function uncomparedFinding(
+  id: MemberId,
+  { rosterSize, places, anchor, own }: ComparisonContext,
+  actual: string,
+) {
   if (rosterSize === 1) return skipped("same log root", check, "there is no other member");
   const isAnchored =
     own !== null &&
     anchor !== null &&
-    keyOf(own) === keyOf(anchor) &&
+    positionKey(own) === positionKey(anchor) &&
     own.logRoot === anchor.logRoot;
-  if (isAnchored) return same(`${describe(own)}, as the contract's anchor has it`);
+  if (isAnchored) return sameRootFinding(`${describe(own)}, as the contract's anchor has it`);
   const others = [...places.values()].flat().filter(({ wallet }) => wallet !== id);
   const indexes = others.map(({ checkpoint }) => checkpoint.index);
   const span =
@@ -139,21 +146,21 @@ function uncompared(id: MemberId, { rosterSize, places, anchor, own }: Compared,
   return failed("same log root", check, { expected, actual });
 }
 
-function forked(there: Place, id: MemberId): Finding {
-  const [own] = there.filter(({ wallet }) => wallet === id);
-  const other = there.find((word) => own !== undefined && differ(word, own));
+function forkFinding(group: CheckpointGroup, id: MemberId): Finding {
+  const [own] = group.filter(({ wallet }) => wallet === id);
+  const other = group.find((entry) => own !== undefined && differ(entry, own));
   if (own === undefined || other === undefined) throw new Error("a fork has two sides");
   const { index } = own.checkpoint;
   return failed("same log root", check, {
-    expected: `at index ${index}: ${sums(other)}, signed by ${other.wallet}`,
-    actual: `${sums(own)}, signed by ${own.wallet}`,
+    expected: `at index ${index}: ${formatHashes(other)}, signed by ${other.wallet}`,
+    actual: `${formatHashes(own)}, signed by ${own.wallet}`,
   });
 }
 
-function anchorFinding(id: MemberId, { places, anchor }: Compared): readonly Finding[] {
+function checkAnchor(id: MemberId, { places, anchor }: ComparisonContext): readonly Finding[] {
   if (anchor === null) return [];
   const name = "contract's anchor";
-  const [own] = (places.get(keyOf(anchor)) ?? []).filter(({ wallet }) => wallet === id);
+  const [own] = (places.get(positionKey(anchor)) ?? []).filter(({ wallet }) => wallet === id);
   if (own === undefined) {
     const actual = `it showed no checkpoint of its own at index ${anchor.index}`;
     return [skipped("same log root", name, actual)];
@@ -169,47 +176,51 @@ function anchorFinding(id: MemberId, { places, anchor }: Compared): readonly Fin
  * Whether a member's checkpoints at a fork do not count: it contradicts itself, or no quorum says
  * the same as it does.
  */
-function dissents(there: Place, id: MemberId, rosterSize: number): boolean {
-  const own = there.filter(({ wallet }) => wallet === id);
+function dissents(group: CheckpointGroup, id: MemberId, rosterSize: number): boolean {
+  const own = group.filter(({ wallet }) => wallet === id);
   const [first] = own;
   if (first === undefined) return false;
-  if (own.some((word) => differ(word, first))) return true;
-  return agreeing(there, id).length < quorumSize(rosterSize);
+  if (own.some((entry) => differ(entry, first))) return true;
+  return findAgreeing(group, id).length < quorumSize(rosterSize);
 }
 
-function placesOf(words: readonly Word[]): Places {
-  const places = new Map<string, Word[]>();
-  for (const word of words) {
-    const there = places.get(keyOf(word.checkpoint)) ?? [];
-    const isKnown = there.some((known) => known.wallet === word.wallet && !differ(known, word));
-    if (!isKnown) places.set(keyOf(word.checkpoint), [...there, word]);
+function groupByPosition(words: readonly MemberCheckpoint[]): CheckpointGroups {
+  const places = new Map<string, MemberCheckpoint[]>();
+  for (const entry of words) {
+    const group = places.get(positionKey(entry.checkpoint)) ?? [];
+    const isKnown = group.some((known) => known.wallet === entry.wallet && !differ(known, entry));
+    if (!isKnown) places.set(positionKey(entry.checkpoint), [...group, entry]);
   }
   return places;
 }
 
 /** Includes the beginning: after a cold start, other entries may stand at an index. */
-const keyOf = ({ beginning, index }: Position) => `${beginning} ${index}`;
+const positionKey = ({ beginning, index }: Position) => `${beginning} ${index}`;
 
 /** The members that agree with this member's first checkpoint there, itself included. */
-function agreeing(there: Place, id: MemberId): readonly MemberId[] {
-  const own = there.find(({ wallet }) => wallet === id);
-  return own === undefined ? [] : signersOf(there.filter((word) => !differ(word, own)));
+function findAgreeing(group: CheckpointGroup, id: MemberId): readonly MemberId[] {
+  const own = group.find(({ wallet }) => wallet === id);
+  return own === undefined ? [] : listSigners(group.filter((entry) => !differ(entry, own)));
 }
 
-const differ = (a: Word, b: Word): boolean => sums(a) !== sums(b);
-const isFork = (there: Place): boolean =>
-  there.some((word) => there[0] !== undefined && differ(word, there[0]));
-const signedBy = (there: Place, id: MemberId): boolean => there.some(({ wallet }) => wallet === id);
-const signersOf = (there: Place) => [...new Set(there.map(({ wallet }) => wallet))];
+const differ = (a: MemberCheckpoint, b: MemberCheckpoint): boolean =>
+  formatHashes(a) !== formatHashes(b);
+const isFork = (group: CheckpointGroup): boolean =>
+  group.some((entry) => group[0] !== undefined && differ(entry, group[0]));
+const signedBy = (group: CheckpointGroup, id: MemberId): boolean =>
+  group.some(({ wallet }) => wallet === id);
+const listSigners = (group: CheckpointGroup) => [...new Set(group.map(({ wallet }) => wallet))];
 
-function forkOf(words: Place): Fork {
+function toFork(words: CheckpointGroup): Fork {
   const { beginning = noHash, index = 0 } = words[0]?.checkpoint ?? {};
   return { beginning, index, words };
 }
 
-function newestBy(isLater: Later): Newest {
+function createFindNewest(isLater: IsLater): FindNewest {
   return (places) => {
-    const checkpoints = places.flatMap(([word]) => (word === undefined ? [] : [word.checkpoint]));
+    const checkpoints = places.flatMap(([entry]) =>
+      entry === undefined ? [] : [entry.checkpoint],
+    );
     return checkpoints.reduce<Checkpoint | null>(
       (best, one) => (best === null || isLater(one, best) ? one : best),
       null,
@@ -218,18 +229,18 @@ function newestBy(isLater: Later): Newest {
 }
 
 type Position = Pick<Checkpoint, "beginning" | "index">;
-type Later = (a: Position, b: Position) => boolean;
+type IsLater = (a: Position, b: Position) => boolean;
 
 /** Orders by the beginnings on the contract, then by index. */
-function laterIn(beginnings: readonly Hash[]): Later {
+function createIsLater(beginnings: readonly Hash[]): IsLater {
   const positionOf = ({ beginning }: Position) => positionOfLog(beginnings, beginning, sha256Chain);
   return (a, b) =>
     a.beginning === b.beginning ? a.index > b.index : positionOf(a) > positionOf(b);
 }
 
-function sums({ checkpoint: { logRoot, stateHash } }: Word): string {
+function formatHashes({ checkpoint: { logRoot, stateHash } }: MemberCheckpoint): string {
   return `root ${logRoot}, state ${stateHash}`;
 }
 
 const describe = ({ index, logRoot }: Checkpoint): string => `root ${logRoot} at index ${index}`;
-const same = (actual: string): Finding => ok("same log root", check, actual);
+const sameRootFinding = (actual: string): Finding => ok("same log root", check, actual);

@@ -1,17 +1,17 @@
-/** Reads a node's answers, with limits on their size and time. None of them is believed. */
+/** Reads a node's responses, with limits on their size and time. None of them is trusted. */
 import { z } from "zod";
 import { collateralSchema } from "../../../node/src/tee/collateral/collateral.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { type Answer, get, type TlsPeer } from "../../target/request.ts";
 
-/** An answer of the expected shape, or why there is none. */
+/** A response of the expected shape, or why there is none. */
 export type Fetched<Value> =
   | { readonly kind: "answer"; readonly value: Value }
   | { readonly kind: "none"; readonly reason: string };
 
-const hexOf = (bytes: number, prefix = "") => new RegExp(`^${prefix}[0-9a-f]{${bytes * 2}}$`);
-const address = z.string().regex(hexOf(20, "0x"), "expected an address in lower case");
-const digest = z.string().regex(hexOf(32), "expected 32 bytes of hex");
+const hexPattern = (bytes: number, prefix = "") => new RegExp(`^${prefix}[0-9a-f]{${bytes * 2}}$`);
+const address = z.string().regex(hexPattern(20, "0x"), "expected an address in lower case");
+const digest = z.string().regex(hexPattern(32), "expected 32 bytes of hex");
 const count = z.number().int().nonnegative();
 
 const checkpoint = z.object({
@@ -53,7 +53,7 @@ export const membersSchema = z.array(
     slot: count,
     tokenId: z.string(),
     wallet: address,
-    instanceId: z.string().regex(hexOf(20)),
+    instanceId: z.string().regex(hexPattern(20)),
     endpoint: z.string(),
     bootKey: digest,
     role: z.string().nullable(),
@@ -65,12 +65,12 @@ export const logPageSchema = z.object({
   firstIndex: count,
 });
 
-export type AttestationAnswer = z.infer<typeof attestationSchema>;
-export type StatusAnswer = z.infer<typeof statusSchema>;
-export type MembersAnswer = z.infer<typeof membersSchema>;
+export type AttestationResponse = z.infer<typeof attestationSchema>;
+export type StatusResponse = z.infer<typeof statusSchema>;
+export type MembersResponse = z.infer<typeof membersSchema>;
 
-/** Asks a node at its URL. */
-export type Line = {
+/** Sends requests to one node. */
+export type NodeClient = {
   readonly ask: <Schema extends z.ZodType>(
     schema: Schema,
     path: string,
@@ -83,7 +83,7 @@ export type Line = {
  * @param origin the node's endpoint, http or https
  * @param timeoutMs for each answer; all answers together get three times as long
  */
-export function lineTo(origin: string, timeoutMs: number): Line {
+export function createNodeClient(origin: string, timeoutMs: number): NodeClient {
   const untilMs = performance.now() + 3 * timeoutMs;
   const peers: (TlsPeer | null)[] = [];
   const base = URL.parse(origin);
@@ -96,9 +96,9 @@ export function lineTo(origin: string, timeoutMs: number): Line {
       const url = new URL(path, base.origin);
       try {
         const leftMs = Math.max(0, Math.round(untilMs - performance.now()));
-        const answer = await get(url, Math.min(timeoutMs, leftMs));
-        peers.push(answer.peer);
-        return read(schema, url, answer);
+        const response = await get(url, Math.min(timeoutMs, leftMs));
+        peers.push(response.peer);
+        return parseResponse(schema, url, response);
       } catch (error) {
         return none(`${url.pathname}: ${reasonOf(error)}`);
       }
@@ -106,12 +106,12 @@ export function lineTo(origin: string, timeoutMs: number): Line {
   };
 }
 
-function read<Schema extends z.ZodType>(
+function parseResponse<Schema extends z.ZodType>(
   schema: Schema,
   { pathname }: URL,
   { status, text }: Answer,
 ): Fetched<z.infer<Schema>> {
-  if (status !== 200) return none(`${pathname}: status ${status}${detailIn(text)}`);
+  if (status !== 200) return none(`${pathname}: status ${status}${parseProblemDetail(text)}`);
   const parsed = schema.safeParse(JSON.parse(text));
   if (parsed.success) return { kind: "answer", value: parsed.data };
   const [issue] = parsed.error.issues;
@@ -121,7 +121,7 @@ function read<Schema extends z.ZodType>(
 
 const problemSchema = z.object({ detail: z.string() });
 
-function detailIn(text: string): string {
+function parseProblemDetail(text: string): string {
   try {
     const { detail } = problemSchema.parse(JSON.parse(text));
     return `, ${detail.slice(0, 200)}`;

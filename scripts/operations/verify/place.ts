@@ -13,10 +13,10 @@ import { findComposeCluster, findMember, findRecord } from "../../target/find.ts
 import { attestationRoot, layoutOf } from "../../target/layout.ts";
 import { type ClusterRecord, readRecord } from "../../target/record.ts";
 import { recordOfRunning } from "../../target/runningCluster.ts";
-import { lineTo, statusSchema } from "./node.ts";
+import { createNodeClient, statusSchema } from "./node.ts";
 import type { VerifyOptions } from "./options.ts";
 
-export type Place = {
+export type VerifyTarget = {
   readonly endpoints: readonly Endpoint[];
   readonly contract: string;
   /** Whether the caller gave the contract's address, and not the node that was asked. */
@@ -65,7 +65,10 @@ export async function composedFor(options: VerifyOptions): Promise<Composed | nu
  * @throws ChangeError if the local cluster is meant, and does not run
  * @throws Error if the node that should name its contract does not
  */
-export async function placeOf(options: VerifyOptions, composed: Composed | null): Promise<Place> {
+export async function placeOf(
+  options: VerifyOptions,
+  composed: Composed | null,
+): Promise<VerifyTarget> {
   const { target, rpc, timeoutMs } = options;
   const nodeUrl = target === undefined || target.startsWith("0x") ? null : target;
   if (composed !== null) {
@@ -92,7 +95,7 @@ export async function placeOf(options: VerifyOptions, composed: Composed | null)
   return { ...place, contract: await contractNamedBy(nodeUrl, timeoutMs), pinned: false };
 }
 
-function namesIn(local: ClusterRecord | null): Place["nodeNames"] {
+function namesIn(local: ClusterRecord | null): VerifyTarget["nodeNames"] {
   const nodes = local?.nodes ?? [];
   return new Map(
     nodes.flatMap(({ number, wallet }) =>
@@ -150,7 +153,7 @@ function developmentRoot(dataDir: string): string {
 }
 
 async function contractNamedBy(nodeUrl: string, timeoutMs: number): Promise<string> {
-  const status = await lineTo(nodeUrl, timeoutMs).ask(statusSchema, "/status");
+  const status = await createNodeClient(nodeUrl, timeoutMs).ask(statusSchema, "/status");
   if (status.kind === "none")
     throw new Error(`${nodeUrl} does not name its contract: ${status.reason}`);
   const contract = status.value.chain.contract ?? "";

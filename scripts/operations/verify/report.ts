@@ -5,11 +5,11 @@ import { columns } from "../../lib/columns.ts";
 import type { MemberVerdict, Verdict } from "./examine.ts";
 import { type Finding, groups } from "./finding.ts";
 import type { Fork } from "./logRoot.ts";
-import type { Place, Trust } from "./place.ts";
+import type { Trust, VerifyTarget } from "./place.ts";
 
 export type Report = {
   readonly verdict: Verdict;
-  readonly place: Place;
+  readonly place: VerifyTarget;
   readonly trust: Trust;
   /** Whether a quorum of passing members is enough for the caller. */
   readonly quorumIsEnough: boolean;
@@ -32,23 +32,23 @@ function isSound({ verdict, quorumIsEnough }: Report): boolean {
   return quorumIsEnough ? passing >= quorum : passing === members.length;
 }
 
-export function tableOf(report: Report): string {
+export function formatReport(report: Report): string {
   const { members, given, logs } = report.verdict;
   return [
-    ...headOf(report),
+    ...formatHeader(report),
     "",
-    ...members.flatMap((member) => memberTable(member, report)),
-    ...(given === null ? [] : givenTable(given, report)),
-    ...logs.forks.flatMap((fork) => ["", ...forkLines(fork)]),
+    ...members.flatMap((member) => formatMember(member, report)),
+    ...(given === null ? [] : formatGivenNode(given, report)),
+    ...logs.forks.flatMap((fork) => ["", ...formatFork(fork)]),
     "",
-    ...hintsOf(report),
-    summaryOf(report),
+    ...formatHints(report),
+    formatSummary(report),
   ]
     .map(printable)
     .join("\n");
 }
 
-function headOf(report: Report): readonly string[] {
+function formatHeader(report: Report): readonly string[] {
   const { verdict, place, trust, isVerbose } = report;
   const { cluster } = verdict;
   const { view, members, pending, block } = cluster;
@@ -68,17 +68,17 @@ function headOf(report: Report): readonly string[] {
     ["contract", `${cluster.contract} on chain ${cluster.chainId}${origin}`],
     ...(isVerbose ? details : []),
     ["members", `${members.length}, a quorum is ${verdict.quorum}${waiting}`],
-    ["root", rootText(trust)],
+    ["root", formatRoot(trust)],
   ]);
 }
 
-function rootText({ root, rootIsIntels }: Trust): string {
+function formatRoot({ root, rootIsIntels }: Trust): string {
   const { fingerprint256 } = root.x509;
-  const whose = rootIsIntels ? "" : ": not Intel's, only as trustworthy as its source";
-  return `${nameOf(root)}${whose} (SHA-256 ${fingerprint256.replaceAll(":", "").toLowerCase()})`;
+  const caveat = rootIsIntels ? "" : ": not Intel's, only as trustworthy as its source";
+  return `${nameOf(root)}${caveat} (SHA-256 ${fingerprint256.replaceAll(":", "").toLowerCase()})`;
 }
 
-function memberTable(member: MemberVerdict, report: Report): readonly string[] {
+function formatMember(member: MemberVerdict, report: Report): readonly string[] {
   const { verdict, isVerbose } = report;
   const { wallet, endpoint, answers, passes, findings } = member;
   const leads = verdict.cluster.view.leader === wallet ? ", leader" : "";
@@ -88,8 +88,8 @@ function memberTable(member: MemberVerdict, report: Report): readonly string[] {
     const reasons = failures.map(({ actual }) => actual).join("; ");
     return [title, `  does not answer: is it running? (${reasons})`];
   }
-  const shown = isVerbose ? findings : failures;
-  return [title, ...columns(rowsOf(shown)).map((line) => `  ${line}`)];
+  const listed = isVerbose ? findings : failures;
+  return [title, ...columns(toRows(listed)).map((line) => `  ${line}`)];
 }
 
 /** The name of the member's token, or the token's id if the name is not known. */
@@ -98,13 +98,13 @@ function memberName(wallet: string, { verdict, place }: Report): string {
   return place.nodeNames.get(wallet) ?? (tokenId === undefined ? wallet : `token-${tokenId}`);
 }
 
-function givenTable(given: NonNullable<Verdict["given"]>, report: Report): readonly string[] {
+function formatGivenNode(given: NonNullable<Verdict["given"]>, report: Report): readonly string[] {
   if ("reason" in given) return [`given: ${given.endpoint}: FAIL, ${given.reason}`];
-  const [title = "", ...rows] = memberTable(given, report);
+  const [title = "", ...rows] = formatMember(given, report);
   return [`given, not the endpoint that the contract lists, ${title}`, ...rows];
 }
 
-function rowsOf(findings: readonly Finding[]): readonly (readonly string[])[] {
+function toRows(findings: readonly Finding[]): readonly (readonly string[])[] {
   return groups.flatMap((group) =>
     findings
       .filter((finding) => finding.group === group)
@@ -113,7 +113,7 @@ function rowsOf(findings: readonly Finding[]): readonly (readonly string[])[] {
         // Some groups have the name of their first check, which is not repeated.
         at === 0 && finding.check === group ? "" : finding.check,
         finding.result === "failed" ? "FAIL" : finding.result,
-        detailOf(finding),
+        formatDetail(finding),
       ]),
   );
 }
@@ -121,12 +121,12 @@ function rowsOf(findings: readonly Finding[]): readonly (readonly string[])[] {
 /** Registers and report data are of no use to people while they are as expected. */
 const long = /^(?:MRTD .*|[0-9a-f]{65,})$/;
 
-function detailOf({ result, expected, actual }: Finding): string {
+function formatDetail({ result, expected, actual }: Finding): string {
   if (result === "failed") return `expected ${expected}, got ${actual}`;
   return long.test(actual) ? "" : actual;
 }
 
-function forkLines({ beginning, index, words }: Fork): readonly string[] {
+function formatFork({ beginning, index, words }: Fork): readonly string[] {
   return [
     `Two logs: different checkpoints were signed at index ${index} of beginning ${beginning}.`,
     ...words.map(
@@ -137,24 +137,24 @@ function forkLines({ beginning, index, words }: Fork): readonly string[] {
 }
 
 /** Why the cluster is not accepted, and the remedy, on one line: for commands without a table. */
-export function refusalOf(report: Report): string {
-  return [summaryOf(report), ...rootHintsOf(report)].map(printable).join(" ");
+export function formatRefusal(report: Report): string {
+  return [formatSummary(report), ...formatRootHints(report)].map(printable).join(" ");
 }
 
-function hintsOf(report: Report): readonly string[] {
+function formatHints(report: Report): readonly string[] {
   const { members, logs } = report.verdict;
   const behind = members.filter(({ wallet }) => logs.laggards.includes(wallet));
   const names = behind.map((member) => memberName(member.wallet, report)).join(", ");
   return [
-    ...rootHintsOf(report),
+    ...formatRootHints(report),
     ...(behind.length === 0 ? [] : [`Behind the others' checkpoints: ${names}.`]),
     // Nobody should rely on the key of a member that is not verified.
-    ...(isAccepted(report) ? pinningOf(members) : []),
+    ...(isAccepted(report) ? formatPinningHint(members) : []),
   ];
 }
 
 /** Hints for quotes that lead to another root than the trusted one. */
-function rootHintsOf({ verdict, trust }: Report): readonly string[] {
+function formatRootHints({ verdict, trust }: Report): readonly string[] {
   const own = nameOf(trust.root);
   const others = new Set(
     verdict.members.flatMap(({ ownRoot }) =>
@@ -168,7 +168,7 @@ function rootHintsOf({ verdict, trust }: Report): readonly string[] {
   );
 }
 
-function pinningOf(members: readonly MemberVerdict[]): readonly string[] {
+function formatPinningHint(members: readonly MemberVerdict[]): readonly string[] {
   const member = members.find(({ pin, passes }) => passes && pin !== null);
   if (member === undefined) return [];
   return [
@@ -180,13 +180,13 @@ function pinningOf(members: readonly MemberVerdict[]): readonly string[] {
 }
 
 /** The verdict in one sentence. */
-export function summaryOf(report: Report): string {
+export function formatSummary(report: Report): string {
   const { verdict } = report;
   const { members, given, logs, passing, cluster, quorum } = verdict;
   const all = members.length;
   const failures = members
     .filter(({ passes }) => !passes)
-    .map((member) => `${memberName(member.wallet, report)} ${failureOf(member)}`);
+    .map((member) => `${memberName(member.wallet, report)} ${describeFailure(member)}`);
   const reasons = [
     ...(cluster.view.mandate === 0 ? ["the contract's mandate 1 has not begun"] : []),
     ...failures,
@@ -208,21 +208,21 @@ export function summaryOf(report: Report): string {
 }
 
 /** The text after the member's name. */
-function failureOf({ answers, findings }: MemberVerdict): string {
+function describeFailure({ answers, findings }: MemberVerdict): string {
   if (!answers) return "does not answer";
   const failed = findings.filter(({ result }) => result === "failed").map(({ check }) => check);
   if (failed.includes("attestation")) return "shows no attestation";
   return `fails at ${failed.join(", ")}`;
 }
 
-export function documentOf(report: Report): object {
+export function reportToJson(report: Report): object {
   const { verdict, place, trust } = report;
   const { cluster, members, given, logs, passing, quorum } = verdict;
   const { view, block } = cluster;
   const { anchor } = view;
   return {
     verified: isAccepted(report),
-    summary: summaryOf(report),
+    summary: formatSummary(report),
     contract: {
       address: cluster.contract,
       chainId: cluster.chainId,

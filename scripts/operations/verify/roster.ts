@@ -2,33 +2,33 @@
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { check } from "../../../node/src/tee/check.ts";
 import type { ClusterOnChain } from "./contract.ts";
-import { type Finding, failed, findingOf, skipped } from "./finding.ts";
-import type { Fetched, MembersAnswer, StatusAnswer } from "./node.ts";
+import { type Finding, failed, skipped, toFinding } from "./finding.ts";
+import type { Fetched, MembersResponse, StatusResponse } from "./node.ts";
 
-export type NodeAnswers = {
-  readonly status: Fetched<StatusAnswer>;
-  readonly members: Fetched<MembersAnswer>;
+export type NodeResponses = {
+  readonly status: Fetched<StatusResponse>;
+  readonly members: Fetched<MembersResponse>;
 };
 
-export function rosterFindings(
+export function checkRoster(
   member: MemberRecord,
-  reported: NodeAnswers,
+  reported: NodeResponses,
   cluster: ClusterOnChain,
 ): readonly Finding[] {
   return [
-    standing(member),
-    ...statusFindings(reported.status, cluster),
-    listed(reported.members, cluster),
+    checkStanding(member),
+    ...checkStatus(reported.status, cluster),
+    checkMemberList(reported.members, cluster),
   ];
 }
 
-function standing({ revoked, departing }: MemberRecord): Finding {
+function checkStanding({ revoked, departing }: MemberRecord): Finding {
   const actual = revoked ? "revoked by the owner" : departing ? "a member, leaving" : "a member";
-  return findingOf("roster", { name: "standing", ok: !revoked, expected: "a member", actual });
+  return toFinding("roster", { name: "standing", ok: !revoked, expected: "a member", actual });
 }
 
-function statusFindings(
-  status: Fetched<StatusAnswer>,
+function checkStatus(
+  status: Fetched<StatusResponse>,
   { chainId, contract, view, members }: ClusterOnChain,
 ): readonly Finding[] {
   if (status.kind === "none") {
@@ -49,39 +49,39 @@ function statusFindings(
     check("mandate", `${view.mandate}`, `${mandate}`),
     check(
       "leader",
-      expected === undefined ? "none" : leaderText(expected.slot, expected.id),
-      leader === null ? "none known" : leaderText(leader.slot, leader.wallet),
+      expected === undefined ? "none" : formatLeader(expected.slot, expected.id),
+      leader === null ? "none known" : formatLeader(leader.slot, leader.wallet),
     ),
-  ].map((one) => findingOf("roster", one));
+  ].map((one) => toFinding("roster", one));
 }
 
-const leaderText = (slot: number, wallet: string): string => `${wallet} (slot ${slot})`;
+const formatLeader = (slot: number, wallet: string): string => `${wallet} (slot ${slot})`;
 
-function listed(answer: Fetched<MembersAnswer>, { members }: ClusterOnChain): Finding {
+function checkMemberList(response: Fetched<MembersResponse>, { members }: ClusterOnChain): Finding {
   const name = "members";
-  if (answer.kind === "none") {
-    return failed("roster", name, { expected: "an answer", actual: answer.reason });
+  if (response.kind === "none") {
+    return failed("roster", name, { expected: "an answer", actual: response.reason });
   }
-  const rows = answer.value.filter(({ role }) => role !== "pending");
+  const rows = response.value.filter(({ role }) => role !== "pending");
   const expected = members.map(({ slot, tokenId, id, instanceId, endpoint }) =>
-    rowText({ slot, tokenId: tokenId.toString(), wallet: id, instanceId, endpoint }),
+    formatRow({ slot, tokenId: tokenId.toString(), wallet: id, instanceId, endpoint }),
   );
-  const actual = rows.map(rowText);
+  const actual = rows.map(formatRow);
   const differing =
     expected.length === actual.length ? expected.findIndex((row, at) => row !== actual[at]) : -1;
   if (differing >= 0) {
     const found = { expected: expected[differing] ?? "", actual: actual[differing] ?? "" };
     return failed("roster", name, found);
   }
-  return findingOf("roster", check(name, countText(expected), countText(actual)));
+  return toFinding("roster", check(name, formatCount(expected), formatCount(actual)));
 }
 
-function countText(rows: readonly string[]): string {
+function formatCount(rows: readonly string[]): string {
   return `${rows.length} in slots ${rows.map((row) => /^slot (\d+)/.exec(row)?.[1]).join(", ")}`;
 }
 
-type Row = Omit<MembersAnswer[number], "bootKey" | "role">;
+type Row = Omit<MembersResponse[number], "bootKey" | "role">;
 
-function rowText({ slot, tokenId, wallet, instanceId, endpoint }: Row): string {
+function formatRow({ slot, tokenId, wallet, instanceId, endpoint }: Row): string {
   return `slot ${slot}, token ${tokenId}, ${wallet}, instance ${instanceId}, ${endpoint}`;
 }

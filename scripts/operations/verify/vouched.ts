@@ -1,6 +1,6 @@
-/** Checks what a member's machine vouches for. */
+/** Checks that a member's quote attests a statement. */
 import { createHash } from "node:crypto";
-import { appraiseQuote, type Quoted, type QuoteStandards } from "./evidence.ts";
+import { appraiseQuote, type MemberQuote, type QuotePolicy } from "./evidence.ts";
 
 /** The evidence does not hold, and would not at another time. */
 export class DisprovedError extends Error {
@@ -8,13 +8,13 @@ export class DisprovedError extends Error {
 }
 
 /**
- * @throws (by rejecting) DisprovedError with the objection to the quote, or because it is over another text; Error if
- *   there was no collateral to judge it by
+ * Rejects with DisprovedError if the quote fails a check or is over another text, and with Error if there was no
+ * collateral to check it with.
  */
-export async function expectVouched(
-  word: string,
-  quoted: Quoted,
-  standards: QuoteStandards,
+export async function requireAttested(
+  statement: string,
+  quoted: MemberQuote,
+  standards: QuotePolicy,
 ): Promise<void> {
   const { findings, reportData } = await appraiseQuote(quoted, standards);
   const wrong = findings.find(({ result }) => result === "failed");
@@ -22,7 +22,7 @@ export async function expectVouched(
     const Kind = wrong.check === "collateral" ? Error : DisprovedError;
     throw new Kind(`${wrong.check}: expected ${wrong.expected}, got ${wrong.actual}`);
   }
-  const own = createHash("sha256").update(word).digest("hex");
+  const own = createHash("sha256").update(statement).digest("hex");
   if (reportData !== `${own}${"00".repeat(32)}`)
     throw new DisprovedError("its quote is over another text");
 }

@@ -12,12 +12,12 @@ import type { Description } from "../../../node/src/services/jobs/schema.ts";
 import { type Env, openEnv } from "../../../node/src/services/sealedEnv.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import type { Content } from "./content.ts";
-import { openFolders, ownerOf } from "./folders.ts";
-import { sendLog } from "./log.ts";
+import { openFolders, workerId } from "./folders.ts";
+import { createLogSender } from "./log.ts";
 import type { Market } from "./market.ts";
-import { outputMax, outputOf, textWith } from "./output.ts";
-import type { Program, Running, Task } from "./program.ts";
-import { createResting, type Resting } from "./rest.ts";
+import { appendFileList, outputMax, readOutput } from "./output.ts";
+import type { Program, RunningProgram, Task } from "./program.ts";
+import { createPauseControl, type PauseControl } from "./rest.ts";
 
 export type Attempt = {
   readonly job: string;
@@ -37,15 +37,15 @@ export type AttemptOptions = {
   readonly market: Market;
   readonly content: Content;
   readonly programs: Readonly<Partial<Record<Description["kind"], Program>>>;
-  readonly say: (sentence: string) => void;
+  readonly say: (message: string) => void;
   /** Whether creators get the output of failed jobs that have a reward. Default: no. */
   readonly shareFailures?: boolean;
   /** Whether anybody can follow the output of jobs that have a reward. Default: no. */
   readonly shareOutput?: boolean;
 };
 
-type Control = { readonly ending: AbortController; readonly resting: Resting };
-type Claimed = {
+type Control = { readonly ending: AbortController; readonly resting: PauseControl };
+type ClaimedJob = {
   readonly fence: number;
   readonly leaseMs: number;
   readonly job: Description & {
@@ -56,17 +56,17 @@ type Claimed = {
     readonly namedInputs?: readonly { readonly path: string; readonly cid: string }[];
   };
 };
-type Wanted = { readonly leaseMs: number; readonly wanted: "run" | "pause" | "stop" };
+type HeartbeatResponse = { readonly leaseMs: number; readonly wanted: "run" | "pause" | "stop" };
 
-const route = (act: string) => `POST /api/v1/jobs/:id/${act}`;
+const route = (action: string) => `POST /api/v1/jobs/:id/${action}`;
 const outputFailure = `the result could not be handed in: expected at most ${outputMax.files} readable files and ${outputMax.bytes} bytes in /output`;
 
-export function attempt(id: string, options: AttemptOptions): Attempt {
+export function startAttempt(id: string, options: AttemptOptions): Attempt {
   const ending = new AbortController();
-  const resting = createResting();
+  const resting = createPauseControl();
   return {
     job: id,
-    ended: carryOut(id, options, { ending, resting }).catch((error: unknown) => {
+    ended: runAttempt(id, options, { ending, resting }).catch((error: unknown) => {
       options.say(`${id}: lost: ${reasonOf(error)}`);
       return "lost" as const;
     }),
@@ -76,32 +76,32 @@ export function attempt(id: string, options: AttemptOptions): Attempt {
   };
 }
 
-async function carryOut(
+async function runAttempt(
   id: string,
   { market, content, programs, say, shareFailures = false, shareOutput = false }: AttemptOptions,
   control: Control,
 ): Promise<Outcome> {
   const { ending, resting } = control;
-  const claimed = await market.speak<Claimed>(route("claim"), {}, { id });
+  const claimed = await market.speak<ClaimedJob>(route("claim"), {}, { id });
   const { fence, job: description } = claimed;
-  const tell = (act: string, more: object = {}) =>
-    market.speak(route(act), { fence, ...more }, { id });
-  const { remove, ...folders } = await openFolders(ownerOf(market));
+  const report = (action: string, more: object = {}) =>
+    market.speak(route(action), { fence, ...more }, { id });
+  const { remove, ...folders } = await openFolders(workerId(market));
   const name = `dstack-cluster-${id}-${randomUUID().slice(0, 8)}`;
   const lease = keepLease({ market, id, claimed, ...control });
-  // Failed work is not paid. So a program could print its answer, or name a folder after it, and then fail on purpose.
-  const isDiscreet = description.reward !== "0" && !shareFailures;
+  // Failed work is not paid. So a program could print its result, or name a folder after it, and then fail on purpose.
+  const hidesOutput = description.reward !== "0" && !shareFailures;
   const isFollowed = (description.reward === "0" || shareOutput) && description.replication === 1;
-  const log = isFollowed ? sendLog((piece) => tell("log", piece)) : null;
-  /** Once the program runs, all that a discreet worker tells of a failure. */
+  const log = isFollowed ? createLogSender((piece) => report("log", piece)) : null;
+  /** Once the program runs, this is all that is reported of a failure if the output is hidden. */
   let summary: string | null = null;
   try {
     const program = programs[description.kind];
     if (program === undefined) throw new Error(`this worker runs no ${description.kind}`);
     say(`${id}: claimed, and fetches what it needs`);
-    const env = await envOf(market, claimed);
+    const env = await fetchEnv(market, claimed);
     const task: Task = { name, description, env, ...folders, ...(log && { onOutput: log.add }) };
-    await bring(task.folder, description, content, ending.signal);
+    await fetchInputs(task.folder, description, content, ending.signal);
     const running = await program.start(task, ending.signal);
     summary = outputFailure;
     resting.begin(running, description.requirements.cpu);
@@ -115,18 +115,18 @@ async function carryOut(
       throw new Error(`${summary}: ${output.trim().slice(-1_000)}`);
     }
     const result: string[] = [];
-    const written = await outputOf(task.output);
+    const written = await readOutput(task.output);
     for (const { bytes } of written.files) result.push(await content.keep(bytes));
-    const submission = { result, output: textWith(output, written, result), exitCode };
+    const submission = { result, output: appendFileList(output, written, result), exitCode };
     const paths = written.files.map(({ path }) => path);
-    await withNames((names) => tell("complete", { ...submission, names }), paths);
+    await submitWithNames((names) => report("complete", { ...submission, names }), paths);
     say(`${id}: completed${result.length > 0 ? `, with ${result.join(", ")}` : ""}`);
     return "completed";
   } catch (error) {
     if (lease.isLost() || (error instanceof RefusedError && !ending.signal.aborted)) throw error;
     const isGivenBack = ending.signal.aborted;
-    const told = (isDiscreet ? summary : null) ?? reasonOf(error);
-    await (isGivenBack ? tell("release") : tell("fail", { error: told }));
+    const reason = (hidesOutput ? summary : null) ?? reasonOf(error);
+    await (isGivenBack ? report("release") : report("fail", { error: reason }));
     say(isGivenBack ? `${id}: given back` : `${id}: failed: ${reasonOf(error)}`);
     return isGivenBack ? "released" : "failed";
   } finally {
@@ -137,13 +137,18 @@ async function carryOut(
   }
 }
 
-async function bring(folder: string, job: Claimed["job"], content: Content, signal: AbortSignal) {
+async function fetchInputs(
+  folder: string,
+  job: ClaimedJob["job"],
+  content: Content,
+  signal: AbortSignal,
+) {
   const inputs = join(folder, "inputs");
   for (const cid of new Set(job.inputs)) {
     await writeFile(join(inputs, cid), await content.fetch(cid, signal), { mode: 0o444 });
   }
   for (const { path, cid } of job.namedInputs ?? []) {
-    // The cluster checks this too, but its answer may come from a dishonest host.
+    // The cluster checks this too, but its response may come from a dishonest host.
     if (!isPlainPath(path) || !job.inputs.includes(cid)) {
       throw new Error(`expected an input and a path inside /inputs, got ${JSON.stringify(path)}`);
     }
@@ -153,7 +158,7 @@ async function bring(folder: string, job: Claimed["job"], content: Content, sign
 }
 
 /** A result is worth more than its names, which members of earlier releases refuse. */
-async function withNames(
+async function submitWithNames(
   submit: (names?: readonly string[]) => Promise<unknown>,
   paths: readonly string[],
 ): Promise<unknown> {
@@ -164,9 +169,9 @@ async function withNames(
   });
 }
 
-type Lease = { onRunning(running: Running): void; isLost(): boolean; end(): void };
+type Lease = { onRunning(running: RunningProgram): void; isLost(): boolean; end(): void };
 
-/** Tells the cluster that the worker is still at work, and follows the orders in the answer. */
+/** Sends heartbeats for the job, and follows the instruction in each response. */
 function keepLease({
   market,
   id,
@@ -176,22 +181,24 @@ function keepLease({
 }: Control & {
   readonly market: Market;
   readonly id: string;
-  readonly claimed: Claimed;
+  readonly claimed: ClaimedJob;
 }): Lease {
-  let running: Running | null = null;
+  let running: RunningProgram | null = null;
   let isLost = false;
 
   async function renew(): Promise<void> {
     const state = running === null ? "preparing" : "running";
     const progress = running?.progress();
     try {
-      const sign = { fence, state, progress };
-      const { wanted } = await market.speak<Wanted>(route("heartbeat"), sign, { id });
+      const heartbeat = { fence, state, progress };
+      const { wanted } = await market.speak<HeartbeatResponse>(route("heartbeat"), heartbeat, {
+        id,
+      });
       if (wanted === "stop") lose(new Error("it is wanted no more"));
       else resting.ask("creator", wanted === "pause");
     } catch (error) {
-      // A refusal means that somebody else has the job. Without an answer, the next one may come in time, until nobody
-      // wants the result.
+      // A refusal means that somebody else has the job. If there is no response, the next heartbeat may still arrive in
+      // time, until the job's deadline.
       if (error instanceof RefusedError) lose(error);
       else if (Date.now() > job.deadline * 1_000) {
         lose(new Error("its deadline has passed, and no member answers"));
@@ -221,9 +228,9 @@ function keepLease({
 /**
  * The variables of a claimed job. A member opens them for this worker alone.
  *
- * @throws (by rejecting) Error if the creator sealed them for nobody; RefusedError once the claim is over
+ * Rejects with Error if the creator sealed them for nobody; RefusedError once the claim is over
  */
-async function envOf(market: Market, { fence, job }: Claimed): Promise<Env> {
+async function fetchEnv(market: Market, { fence, job }: ClaimedJob): Promise<Env> {
   const { id, creator } = job;
   if (job.env === null) return {};
   const { privateKey, publicKey } = await generateKeyPair();

@@ -1,12 +1,12 @@
 /** One process of a job. Only the end of its output is kept. */
 import { spawn } from "node:child_process";
-import type { Ended } from "./program.ts";
+import type { ProgramExit } from "./program.ts";
 
 export const outputBytesMax = 65_536;
 
-export type Spawned = {
+export type JobProcess = {
   readonly pid: number | undefined;
-  readonly ended: Promise<Ended>;
+  readonly ended: Promise<ProgramExit>;
   /** Taken from the last line that is a percentage and nothing else. */
   progress(): number | undefined;
   signal(signal: NodeJS.Signals): void;
@@ -16,12 +16,12 @@ export type Spawned = {
  * @param env without the job's variables: programs take orders from their environment
  * @param onOutput gets all output as it comes
  */
-export function spawned(
+export function spawnJobProcess(
   program: string,
   args: readonly string[],
   env: NodeJS.ProcessEnv,
   onOutput?: (text: string) => void,
-): Spawned {
+): JobProcess {
   // Detached from this terminal: its Ctrl-C is for the worker, which may finish its jobs.
   const child = spawn(program, args, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] });
   let output = Buffer.alloc(0);
@@ -35,19 +35,19 @@ export function spawned(
       onOutput?.(decoder.decode(chunk, { stream: true }));
     });
   }
-  const ended = new Promise<Ended>((resolve) => {
+  const ended = new Promise<ProgramExit>((resolve) => {
     child.once("error", ({ message }) => resolve({ exitCode: 127, output: message }));
     child.once("close", (exitCode) => resolve({ exitCode, output: output.toString("utf8") }));
   });
   return {
     pid: child.pid,
     ended,
-    progress: () => progressIn(output.toString("utf8")),
+    progress: () => parseProgress(output.toString("utf8")),
     signal: (signal) => void child.kill(signal),
   };
 }
 
-function progressIn(output: string): number | undefined {
+function parseProgress(output: string): number | undefined {
   const percent = [...output.matchAll(/^(100|\d{1,2}(?:\.\d+)?) ?%$/gm)].at(-1)?.[1];
   return percent === undefined ? undefined : Number(percent);
 }

@@ -13,27 +13,27 @@ import { promisify } from "node:util";
 import { z } from "zod";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { spawned } from "./child.ts";
-import type { Ended, Program, Running, Task } from "./program.ts";
+import { spawnJobProcess } from "./child.ts";
+import type { Program, ProgramExit, RunningProgram, Task } from "./program.ts";
 
 const run = promisify(execFile);
 const docker = async (args: readonly string[], signal?: AbortSignal): Promise<string> =>
   (await run("docker", args, signal === undefined ? {} : { signal })).stdout.trim();
 
 const processesMax = 256;
-const againMs = 200;
-const killed = 137;
+const retryMs = 200;
+const killedExitCode = 137;
 
 /** @param owner from `ownerOf` @param lendsNetwork whether jobs may use this machine's network */
-export function containerProgram(owner: string, lendsNetwork = false): Program {
+export function createContainerProgram(owner: string, lendsNetwork = false): Program {
   return {
     async start(task, signal) {
       const { image, requirements } = task.description;
       if (image === undefined) throw new Error("the job names no image");
-      // The cluster knows this, but its answer may come from a dishonest host.
+      // The cluster knows this, but its response may come from a dishonest host.
       if (requirements.network && !lendsNetwork) throw new Error("this worker lends no network");
-      const volumes = await bring(image, signal);
-      return startContainer(task, { image, volumes, label: labelOf(owner) });
+      const volumes = await pullImage(image, signal);
+      return startContainer(task, { image, volumes, label: ownerLabel(owner) });
     },
   };
 }
@@ -44,27 +44,27 @@ const versionSchema = z.object({
 const boundsSchema = z.object({ MemoryLimit: z.literal(true), PidsLimit: z.literal(true) });
 
 /**
- * Other engines answer to `docker` too, Podman above all, and pass over options that they lack. So does Docker where
+ * Other engines also run as `docker`, Podman above all, and ignore options that they lack. So does Docker where
  * the kernel lets it set no limits. Jobs come from strangers, so such engines are refused.
  *
  * @throws Error
  */
 export async function requireDocker(): Promise<void> {
-  const ask = async (what: string): Promise<unknown> => {
+  const query = async (what: string): Promise<unknown> => {
     try {
       return JSON.parse(await docker([what, "--format", "{{json .}}"]));
     } catch (error) {
       throw new Error(`--docker: ${reasonOf(error)}`, { cause: error });
     }
   };
-  const components = versionSchema.safeParse(await ask("version")).data?.Server.Components ?? [];
+  const components = versionSchema.safeParse(await query("version")).data?.Server.Components ?? [];
   if (!components.some(({ Name }) => Name === "Engine")) {
     const found = components[0]?.Name ?? "another engine, such as Podman";
     throw new Error(
       `--docker: \`docker\` leads to ${found}: expected Docker, which is known to confine jobs; or use --wasm`,
     );
   }
-  if (!boundsSchema.safeParse(await ask("info")).success) {
+  if (!boundsSchema.safeParse(await query("info")).success) {
     throw new Error(
       "--docker: this Docker cannot limit a job's memory and processes: expected cgroups that it may use; or use --wasm",
     );
@@ -74,19 +74,19 @@ export async function requireDocker(): Promise<void> {
 /** Removes containers of an earlier run of this worker: nobody waits for them. */
 export async function removeLeftContainers(owner: string): Promise<void> {
   try {
-    const left = await docker(["ps", "--all", "--quiet", "--filter", `label=${labelOf(owner)}`]);
+    const left = await docker(["ps", "--all", "--quiet", "--filter", `label=${ownerLabel(owner)}`]);
     if (left !== "") await docker(["rm", "--force", ...left.split("\n")]);
   } catch (error) {
     throw new Error(`--docker: ${reasonOf(error)}`, { cause: error });
   }
 }
 
-const labelOf = (owner: string): string => `dstack-cluster.worker=${owner}`;
+const ownerLabel = (owner: string): string => `dstack-cluster.worker=${owner}`;
 
 type Inspected = readonly { readonly Config?: { readonly Volumes?: object | null } }[];
 
 /** @returns the folders for which the image wants volumes on this machine's disk */
-async function bring(image: string, signal: AbortSignal): Promise<readonly string[]> {
+async function pullImage(image: string, signal: AbortSignal): Promise<readonly string[]> {
   const inspect = () => docker(["image", "inspect", image], signal);
   const text = await inspect().catch(async () => {
     if (image.startsWith("sha256:")) throw new Error(`this machine has no image ${image}`);
@@ -103,7 +103,7 @@ type Image = {
   readonly label: string;
 };
 
-function startContainer(task: Task, { image, volumes, label }: Image): Running {
+function startContainer(task: Task, { image, volumes, label }: Image): RunningProgram {
   const { name, description, env, folder, output } = task;
   const { command, requirements } = description;
   const { cpu, memoryMb, gpuModel, network } = requirements;
@@ -122,17 +122,17 @@ function startContainer(task: Task, { image, volumes, label }: Image): Running {
     `${output}:/output`,
   ];
   const variables = join(folder, "variables");
-  writeFileSync(variables, variablesFile(env), { mode: 0o600 });
+  writeFileSync(variables, formatEnvFile(env), { mode: 0o600 });
   const named = ["run", "--rm", "--pull", "never", "--name", name, "--label", label, "--init"];
-  const given = [...files, ...inMemory(volumes), "--env-file", variables];
-  const { ended, progress } = spawned(
+  const mounts = [...files, ...tmpfsArguments(volumes), "--env-file", variables];
+  const { ended, progress } = spawnJobProcess(
     "docker",
-    [...named, ...bounds, ...given, image, ...command],
+    [...named, ...bounds, ...mounts, image, ...command],
     process.env,
     task.onOutput,
   );
   return {
-    ended: ended.then((end) => explained(end, memoryMb)),
+    ended: ended.then((end) => explainKill(end, memoryMb)),
     progress,
     async pause(isPaused) {
       await docker([isPaused ? "pause" : "unpause", name]).catch(() => undefined);
@@ -140,7 +140,7 @@ function startContainer(task: Task, { image, volumes, label }: Image): Running {
     async stop() {
       // Until docker's client has ended, and once more then: it may have yet to make the container, or leave it.
       for (let isOver = false; !isOver; ) {
-        isOver = await Promise.race([ended.then(() => true), pause(againMs, false)]);
+        isOver = await Promise.race([ended.then(() => true), pause(retryMs, false)]);
         await docker(["rm", "--force", name]).catch(() => undefined);
       }
     },
@@ -157,17 +157,17 @@ function user(): string {
  * Mounts `/tmp`, and every other folder that it could write to except its output, in memory. Programs in `/tmp` may
  * run: many unpack a library there and load it.
  */
-function inMemory(volumes: readonly string[]): readonly string[] {
+function tmpfsArguments(volumes: readonly string[]): readonly string[] {
   const folders = new Set(volumes.map((path) => posix.resolve("/", path)));
-  for (const given of ["/inputs", "/output", "/tmp"]) folders.delete(given);
+  for (const mounted of ["/inputs", "/output", "/tmp"]) folders.delete(mounted);
   // The options are fields of CSV: a path may have commas and quotes.
   const field = (path: string) => `"destination=${path.replaceAll('"', '""')}"`;
   const others = [...folders].flatMap((path) => ["--mount", `type=tmpfs,${field(path)}`]);
   return ["--tmpfs", "/tmp:exec,mode=1777", ...others];
 }
 
-function explained({ exitCode, output }: Ended, memoryMb: number): Ended {
-  if (exitCode !== killed) return { exitCode, output };
+function explainKill({ exitCode, output }: ProgramExit, memoryMb: number): ProgramExit {
+  if (exitCode !== killedExitCode) return { exitCode, output };
   const why = `it was killed, as one is that takes more than ${memoryMb} MB, what it writes included`;
   return { exitCode, output: `${output}\n${why}` };
 }
@@ -178,7 +178,7 @@ function explained({ exitCode, output }: Ended, memoryMb: number): Ended {
  *
  * @throws Error for what such a file can't hold. A line without a value would hand over this process's own.
  */
-function variablesFile(env: Env): string {
+function formatEnvFile(env: Env): string {
   const lines = Object.entries(env).map(([name, value]) => {
     if (/^[^\s=#][^\s=]*$/.test(name) && !/[\r\n]/.test(value)) return `${name}=${value}\n`;
     const expected = "expected a name without spaces, = and #, and a value of one line";

@@ -1,5 +1,5 @@
 /** Moves a job's files between the cluster and this machine. They are checked by CID, whoever sends them. */
-import { cidOf } from "../../../node/src/services/content/cid.ts";
+import { computeCid } from "../../../node/src/services/content/cid.ts";
 import type { Market } from "./market.ts";
 
 export type Content = {
@@ -9,16 +9,16 @@ export type Content = {
   keep(bytes: Uint8Array): Promise<string>;
 };
 
-export function contentOf(market: Pick<Market, "raw" | "signUpload">): Content {
+export function createContentClient(market: Pick<Market, "raw" | "signUpload">): Content {
   return {
     async fetch(cid, signal) {
       const bytes = await market.raw("GET", `/ipfs/${cid}`, { signal });
-      const found = await cidOf(bytes);
+      const found = await computeCid(bytes);
       if (found === cid) return bytes;
       throw new Error(`the cluster answered with ${found} in place of ${cid}`);
     },
     async keep(bytes) {
-      const cid = await cidOf(bytes);
+      const cid = await computeCid(bytes);
       await market.raw("POST", `/api/v1/content?${market.signUpload(cid)}`, { body: bytes });
       return cid;
     },

@@ -1,27 +1,27 @@
 /**
  * Collects a worker's earnings. Nobody has to settle a job, and after a month its creator can have the reward back. So
- * the worker brings the members' proof to the contract itself, as soon as there is one.
+ * the worker submits the members' proof to the contract itself, as soon as there is one.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import * as Value from "ox/Value";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { type Account, endow } from "../jobs/account.ts";
+import { type Account, fundOnDevelopmentChain } from "../jobs/account.ts";
 import { hasVersion } from "../jobs/book.ts";
-import { finish } from "../jobs/finish.ts";
+import { settleJob } from "../jobs/finish.ts";
 import type { Market } from "./market.ts";
 
-export type Earnings = {
+export type EarningsContext = {
   readonly market: Market;
   /** Pays for the transactions: the worker's own account, or another one beside a member. */
   readonly account: Account;
   /** The cluster's chain. */
   readonly rpc: Endpoint;
-  readonly say: (sentence: string) => void;
+  readonly say: (message: string) => void;
 };
 
-type Decided = {
+type DecidedJob = {
   readonly id: string;
   readonly status: string;
   readonly isHalved: boolean;
@@ -31,38 +31,41 @@ type Decided = {
   readonly chain: { readonly book: string } | null;
 };
 
-const lookMs = 10_000;
+const pollIntervalMs = 10_000;
 const jobsMax = 200;
 /** Gas limit of the whole transaction that settles a job, with a fee for stakes. */
 const settleGas = 250_000n;
 
-/** Settles until `ending` is aborted, and once more. Never rejects: a failure is told once, and tried again. */
-export async function settleEarnings(earnings: Earnings, ending: AbortSignal): Promise<void> {
+/** Settles until `ending` is aborted, and once more. Never rejects: a failure is logged once, and retried. */
+export async function settleEarnings(
+  earnings: EarningsContext,
+  ending: AbortSignal,
+): Promise<void> {
   const reported = new Set<string>();
-  const say = (sentence: string) => {
-    if (!reported.has(sentence)) earnings.say(sentence);
-    reported.add(sentence);
+  const say = (message: string) => {
+    if (!reported.has(message)) earnings.say(message);
+    reported.add(message);
   };
   for (let isLast = false; !isLast; ) {
     isLast = ending.aborted;
     await settleDecided({ ...earnings, say }).catch((error: unknown) => {
       say(`what was earned is not known: ${reasonOf(error)}`);
     });
-    if (!isLast) await pause(lookMs, undefined, { signal: ending }).catch(() => undefined);
+    if (!isLast) await pause(pollIntervalMs, undefined, { signal: ending }).catch(() => undefined);
   }
 }
 
-async function settleDecided(earnings: Earnings): Promise<void> {
+async function settleDecided(earnings: EarningsContext): Promise<void> {
   const { market, say } = earnings;
   const query = { worker: market.address, unsettled: "true", limit: `${jobsMax}` };
-  const decided = await market.ask<readonly Decided[]>("GET /api/v1/jobs", { query });
+  const decided = await market.ask<readonly DecidedJob[]>("GET /api/v1/jobs", { query });
   for (const job of decided) {
     const isEarned = job.status === "confirmed" || job.isHalved;
     if (!isEarned || job.worker !== market.address || job.chain === null) continue;
     try {
-      const obstacle = await obstacleTo(job, earnings);
+      const obstacle = await findObstacle(job, earnings);
       if (obstacle === null) {
-        await finish({ ...earnings, book: job.chain.book }, job.id);
+        await settleJob({ ...earnings, book: job.chain.book }, job.id);
         say(`${job.id}: its reward is paid`);
       } else {
         say(`${job.id}: ${obstacle}; anyone can settle it, by "job settle ${job.id}"`);
@@ -74,13 +77,17 @@ async function settleDecided(earnings: Earnings): Promise<void> {
 }
 
 /** @returns the reason not to pay for the transaction; null: there is none */
-async function obstacleTo(job: Decided, { account, rpc }: Earnings): Promise<string | null> {
+async function findObstacle(
+  job: DecidedJob,
+  { account, rpc }: EarningsContext,
+): Promise<string | null> {
   if (job.isHalved && job.chain !== null && !(await hasVersion(rpc, job.chain.book))) {
     return "its contract shares no reward, and refunds the creator";
   }
   const cost = settleGas * (await viemAt(rpc).getGasPrice());
   const earned = BigInt(job.reward) / (job.isHalved ? 2n : 1n);
   if (job.token === null && earned < cost) return "to settle it costs more than it pays";
-  if ((await account.balance()) >= cost || (await endow(account, rpc))) return null;
+  if ((await account.balance()) >= cost || (await fundOnDevelopmentChain(account, rpc)))
+    return null;
   return `${account.address} needs ${Value.formatEther(cost)} coins to settle it`;
 }

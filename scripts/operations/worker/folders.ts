@@ -18,22 +18,22 @@ const memory = existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
 export type Folders = Pick<Task, "folder" | "output"> & { remove(): Promise<void> };
 
 /** Names one worker of one cluster: others on this machine are left alone. */
-export function ownerOf({ address, contract }: Pick<Market, "address" | "contract">): string {
+export function workerId({ address, contract }: Pick<Market, "address" | "contract">): string {
   return `${address}-${contract}`;
 }
 
-const prefixOf = (owner: string): string => `dstack-cluster-work-${owner}-`;
+const folderPrefix = (owner: string): string => `dstack-cluster-work-${owner}-`;
 
 export async function openFolders(owner: string): Promise<Folders> {
-  const folder = await mkdtemp(join(tmpdir(), prefixOf(owner)));
+  const folder = await mkdtemp(join(tmpdir(), folderPrefix(owner)));
   await mkdir(join(folder, "inputs"));
-  const around = memory === tmpdir() ? folder : join(memory, basename(folder));
-  if (around !== folder) await mkdir(around, { mode: 0o700 });
-  const output = join(around, "output");
+  const outputParent = memory === tmpdir() ? folder : join(memory, basename(folder));
+  if (outputParent !== folder) await mkdir(outputParent, { mode: 0o700 });
+  const output = join(outputParent, "output");
   await mkdir(output);
   // The job may run as any user; the folder around this one is closed to all but the worker's.
   await chmod(output, 0o777);
-  return { folder, output, remove: () => removeAll([folder, around]) };
+  return { folder, output, remove: () => removeAll([folder, outputParent]) };
 }
 
 const processFile = "process.json";
@@ -42,21 +42,21 @@ const processFile = "process.json";
 const isOwn = (path: string): boolean => lstatSync(path).uid === (process.getuid?.() ?? 0);
 
 /** Notes the process for the next run of this worker: a suspended process can't see that its worker is gone. */
-export function noteProcess({ folder }: Pick<Task, "folder">, pid: number | undefined): void {
+export function recordProcess({ folder }: Pick<Task, "folder">, pid: number | undefined): void {
   const identity = pid === undefined ? null : identityOf(pid);
   if (identity !== null) writeFileSync(join(folder, processFile), JSON.stringify(identity));
 }
 
 /** Removes the remains of this worker's earlier run: files, and modules that run or are suspended. */
 export async function removeLeftFolders(owner: string): Promise<void> {
-  for (const place of new Set([tmpdir(), memory])) {
-    const named = (await readdir(place)).filter((name) => name.startsWith(prefixOf(owner)));
-    const left = named.filter((name) => isOwn(join(place, name)));
+  for (const root of new Set([tmpdir(), memory])) {
+    const named = (await readdir(root)).filter((name) => name.startsWith(folderPrefix(owner)));
+    const left = named.filter((name) => isOwn(join(root, name)));
     for (const name of left) {
-      const text = await readFile(join(place, name, processFile), "utf8").catch(() => null);
+      const text = await readFile(join(root, name, processFile), "utf8").catch(() => null);
       if (text !== null) signalVerified(JSON.parse(text) as ProcessIdentity, "SIGKILL");
     }
-    await removeAll(left.map((name) => join(place, name)));
+    await removeAll(left.map((name) => join(root, name)));
   }
 }
 
@@ -65,7 +65,7 @@ export async function removeLeftFolders(owner: string): Promise<void> {
  *
  * @throws UsageError while another process of this machine works for the same owner
  */
-export function beOnly(owner: string): void {
+export function requireSingleWorker(owner: string): void {
   const file = join(tmpdir(), `dstack-cluster-work-${owner}.json`);
   if (existsSync(file) && !isOwn(file)) {
     throw new UsageError(`${file} is another user's: expected it to be removed`);

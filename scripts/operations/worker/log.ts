@@ -14,15 +14,15 @@ export type Log = {
 const everyMs = 1_000;
 const waitingMax = 3 * pieceLengthMax;
 
-export function sendLog(send: (piece: Piece) => Promise<unknown>): Log {
+export function createLogSender(send: (piece: Piece) => Promise<unknown>): Log {
   let waiting = "";
   let leftOut = 0;
-  /** It is sent again unchanged until it is answered, because the cluster may have it already. */
+  /** It is sent again unchanged until it is acknowledged, because the cluster may have it already. */
   let piece: Piece = { offset: 0, text: "" };
   let sending: Promise<void> | null = null;
   let isRefused = false;
 
-  function nextText(): string {
+  function takeNextText(): string {
     const note = leftOut === 0 ? "" : `\n[${leftOut} characters came too fast, and are left out]\n`;
     const text = waiting.slice(0, pieceLengthMax - note.length);
     waiting = waiting.slice(text.length);
@@ -31,7 +31,7 @@ export function sendLog(send: (piece: Piece) => Promise<unknown>): Log {
   }
 
   async function sendOne(): Promise<void> {
-    if (piece.text === "") piece = { offset: piece.offset, text: nextText() };
+    if (piece.text === "") piece = { offset: piece.offset, text: takeNextText() };
     if (piece.text === "" || isRefused) return;
     try {
       await send(piece);

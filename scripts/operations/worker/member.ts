@@ -9,9 +9,12 @@ import { reasonOf } from "../../lib/failure.ts";
 const timeoutMs = 10_000;
 
 /** @param secretFile the node's WALLET_SECRET; undefined: it has none @throws UsageError */
-export async function memberAt(endpoint: string, secretFile: string | undefined): Promise<Signer> {
+export async function openMemberWallet(
+  endpoint: string,
+  secretFile: string | undefined,
+): Promise<Signer> {
   try {
-    const walletSecret = secretFile === undefined ? null : secretIn(secretFile);
+    const walletSecret = secretFile === undefined ? null : readWalletSecret(secretFile);
     return (await openCandidateEnclave({ endpoint, timeoutMs, walletSecret })).wallet;
   } catch (error) {
     throw new UsageError(`--agent ${endpoint}: ${reasonOf(error)}`);
@@ -19,7 +22,7 @@ export async function memberAt(endpoint: string, secretFile: string | undefined)
 }
 
 /** A worker makes no new secret if the file is missing: that would be another wallet's. */
-function secretIn(file: string): string {
+function readWalletSecret(file: string): string {
   const text = readText(file).trim();
   if (/^[0-9a-f]{64}$/.test(text)) return text;
   throw new Error(`expected 64 lower-case hex digits in ${file}`);

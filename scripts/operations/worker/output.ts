@@ -25,15 +25,15 @@ const pathLengthMax = 150;
  *
  * @throws Error if they are more than a job may hand in
  */
-export async function outputOf(folder: string): Promise<Output> {
-  const { paths, leftOut } = await pathsIn(folder);
+export async function readOutput(folder: string): Promise<Output> {
+  const { paths, leftOut } = await listPaths(folder);
   if (paths.length > outputMax.files) {
     throw new Error(`output/ has ${paths.length} files: expected at most ${outputMax.files}`);
   }
   const files = [];
   let bytesLeft = outputMax.bytes;
   for (const path of paths.sort()) {
-    const bytes = await plainFile(join(folder, path), bytesLeft);
+    const bytes = await readRegularFile(join(folder, path), bytesLeft);
     bytesLeft -= bytes.length;
     files.push({ path, bytes });
   }
@@ -46,7 +46,7 @@ export async function outputOf(folder: string): Promise<Output> {
  *
  * @param cids those of the files, in their order
  */
-export function textWith(
+export function appendFileList(
   printed: string,
   { files, leftOut }: Output,
   cids: readonly string[],
@@ -64,7 +64,7 @@ export function textWith(
   return `${printed}\n${lines.join("")}`.slice(-outputBytesMax);
 }
 
-async function pathsIn(root: string): Promise<{ paths: string[]; leftOut: number }> {
+async function listPaths(root: string): Promise<{ paths: string[]; leftOut: number }> {
   const paths: string[] = [];
   const folders = [""];
   let leftOut = 0;
@@ -84,11 +84,11 @@ async function pathsIn(root: string): Promise<{ paths: string[]; leftOut: number
   return { paths, leftOut };
 }
 
-async function plainFile(path: string, bytesMax: number): Promise<Uint8Array> {
+async function readRegularFile(path: string, bytesMax: number): Promise<Uint8Array> {
   const file = await open(path, flags);
   try {
     const stats = await file.stat();
-    if (!stats.isFile()) throw new Error(`${path} is no plain file`);
+    if (!stats.isFile()) throw new Error(`${path} is not a regular file`);
     if (stats.size <= bytesMax) return await file.readFile();
     throw new Error(`output/ is too large: expected at most ${outputMax.bytes} bytes in all`);
   } finally {

@@ -18,16 +18,16 @@ export type Task = {
   readonly onOutput?: (text: string) => void;
 };
 
-export type Ended = {
+export type ProgramExit = {
   /** null: the program was stopped. */
   readonly exitCode: number | null;
   /** The end of the program's output, in UTF-8. */
   readonly output: string;
 };
 
-export type Running = {
+export type RunningProgram = {
   /** Never rejects. */
-  readonly ended: Promise<Ended>;
+  readonly ended: Promise<ProgramExit>;
   /** The last percentage that the program printed; undefined: none. */
   progress(): number | undefined;
   /** @param isPaused whether the program should pause now */
@@ -37,9 +37,9 @@ export type Running = {
 
 export type Program = {
   /**
-   * First brings everything that the job needs to this machine.
+   * First fetches everything that the job needs.
    *
-   * @throws Error if that can't be had, or isn't what was named
+   * @throws Error if that is unavailable, or does not match its hash
    */
-  start(task: Task, signal: AbortSignal): Promise<Running>;
+  start(task: Task, signal: AbortSignal): Promise<RunningProgram>;
 };

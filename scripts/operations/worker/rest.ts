@@ -1,28 +1,29 @@
 /** Pauses a job's program while its creator or this machine's owner asks for that. */
-import type { Running } from "./program.ts";
+import type { RunningProgram } from "./program.ts";
 
-export type Resting = {
+export type PauseControl = {
   /** @param cpu processors that the program may use */
-  begin(running: Pick<Running, "pause">, cpu: number): void;
-  ask(who: "creator" | "owner", isToRest: boolean): void;
+  begin(running: Pick<RunningProgram, "pause">, cpu: number): void;
+  ask(requester: "creator" | "owner", shouldPause: boolean): void;
   /** Processors that the program may be using now. */
   cpu(): number;
   end(): void;
 };
 
-export function createResting(): Resting {
-  const askedBy = new Set<"creator" | "owner">();
-  let program: { readonly running: Pick<Running, "pause">; readonly cpu: number } | null = null;
+export function createPauseControl(): PauseControl {
+  const requestedBy = new Set<"creator" | "owner">();
+  let program: { readonly running: Pick<RunningProgram, "pause">; readonly cpu: number } | null =
+    null;
   let isPaused = false;
   let changing: Promise<void> = Promise.resolve();
 
   // Changes go one after the other: of two at once, nobody knows which is the last.
   function adjust(): void {
     changing = changing.then(async () => {
-      const isToRest = askedBy.size > 0;
-      if (program === null || isPaused === isToRest) return;
-      isPaused = isToRest;
-      await program.running.pause(isToRest);
+      const shouldPause = requestedBy.size > 0;
+      if (program === null || isPaused === shouldPause) return;
+      isPaused = shouldPause;
+      await program.running.pause(shouldPause);
     });
   }
 
@@ -31,9 +32,9 @@ export function createResting(): Resting {
       program = { running, cpu };
       adjust();
     },
-    ask(who, isToRest) {
-      if (isToRest) askedBy.add(who);
-      else askedBy.delete(who);
+    ask(requester, shouldPause) {
+      if (shouldPause) requestedBy.add(requester);
+      else requestedBy.delete(requester);
       adjust();
     },
     cpu: () => (program === null || isPaused ? 0 : program.cpu),

@@ -8,11 +8,11 @@ import { writeFileSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Spawned, spawned } from "./child.ts";
+import { type JobProcess, spawnJobProcess } from "./child.ts";
 import type { Content } from "./content.ts";
-import { noteProcess } from "./folders.ts";
+import { recordProcess } from "./folders.ts";
 import { outputMax } from "./output.ts";
-import type { Ended, Program, Running, Task } from "./program.ts";
+import type { Program, ProgramExit, RunningProgram, Task } from "./program.ts";
 
 const main = fileURLToPath(new URL("./wasmMain.js", import.meta.url));
 const library = fileURLToPath(
@@ -22,7 +22,7 @@ const watchMs = 200;
 /** Memory that Node.js itself needs. */
 const ownMb = 128;
 
-export function wasmProgram(content: Content): Program {
+export function createWasmProgram(content: Content): Program {
   return {
     async start(task, signal) {
       const { module } = task.description;
@@ -33,7 +33,7 @@ export function wasmProgram(content: Content): Program {
   };
 }
 
-function startModule({ description, env, folder, output, onOutput }: Task): Running {
+function startModule({ description, env, folder, output, onOutput }: Task): RunningProgram {
   const { command, requirements } = description;
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   const run = { args: command, env: variables, outputMax };
@@ -50,12 +50,12 @@ function startModule({ description, env, folder, output, onOutput }: Task): Runn
     output,
     `${process.pid}`,
   ];
-  const child = spawned(process.execPath, args, {}, onOutput);
-  noteProcess({ folder }, child.pid);
+  const child = spawnJobProcess(process.execPath, args, {}, onOutput);
+  recordProcess({ folder }, child.pid);
   const mbMax = requirements.memoryMb + ownMb;
-  const watching = keepWithin(child, mbMax);
+  const watch = watchMemory(child, mbMax);
   return {
-    ended: endedWithin(child, watching, mbMax),
+    ended: waitForExit(child, watch, mbMax),
     progress: child.progress,
     pause: async (isPaused) => child.signal(isPaused ? "SIGSTOP" : "SIGCONT"),
     async stop() {
@@ -65,28 +65,32 @@ function startModule({ description, env, folder, output, onOutput }: Task): Runn
   };
 }
 
-type Watching = { readonly timer: NodeJS.Timeout; isBeyond: boolean };
+type MemoryWatch = { readonly timer: NodeJS.Timeout; isOverLimit: boolean };
 
 /** Node.js can limit its heap, but a module's memory is not in it. */
-function keepWithin(child: Spawned, mbMax: number): Watching {
-  const look = async () => {
+function watchMemory(child: JobProcess, mbMax: number): MemoryWatch {
+  const poll = async () => {
     const mb = await residentMb(child.pid).catch(() => 0);
     if (mb <= mbMax) return;
-    watching.isBeyond = true;
+    watch.isOverLimit = true;
     child.signal("SIGKILL");
   };
-  const watching: Watching = { timer: setInterval(look, watchMs), isBeyond: false };
-  return watching;
+  const watch: MemoryWatch = { timer: setInterval(poll, watchMs), isOverLimit: false };
+  return watch;
 }
 
-async function endedWithin(child: Spawned, watching: Watching, mbMax: number): Promise<Ended> {
+async function waitForExit(
+  child: JobProcess,
+  watch: MemoryWatch,
+  mbMax: number,
+): Promise<ProgramExit> {
   const ended = await child.ended;
-  clearInterval(watching.timer);
-  if (!watching.isBeyond) return ended;
+  clearInterval(watch.timer);
+  if (!watch.isOverLimit) return ended;
   return { exitCode: 137, output: `${ended.output}\nit took more than ${mbMax} MB of memory` };
 }
 
-/** 0 if the system doesn't tell it as Linux does. */
+/** 0 if the system does not report it as Linux does. */
 async function residentMb(pid: number | undefined): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, "utf8");
   return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) / 1_024;

@@ -4,7 +4,7 @@ import { RefusedError } from "../../../node/client/index.ts";
 import type { Description } from "../../../node/src/services/jobs/schema.ts";
 import type { Capabilities } from "../../../node/src/services/workers/schema.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { type Attempt, type AttemptOptions, attempt, type Outcome } from "./attempt.ts";
+import { type Attempt, type AttemptOptions, type Outcome, startAttempt } from "./attempt.ts";
 import type { Policy } from "./device/policy.ts";
 import { watchDevice } from "./device/watch.ts";
 
@@ -25,60 +25,61 @@ export type WorkerOptions = AttemptOptions & {
 
 type Offer = { readonly id: string; readonly description?: Description };
 
-const beatMs = 10_000;
-const lookMs = 1_000;
-const farewellMsMax = 5_000;
+const heartbeatMs = 10_000;
+const pollIntervalMs = 1_000;
+const lastHeartbeatTimeoutMs = 5_000;
 
 /** @returns the outcomes of its jobs */
-export async function work(options: WorkerOptions): Promise<readonly Outcome[]> {
+export async function runWorker(options: WorkerOptions): Promise<readonly Outcome[]> {
   const { market, capabilities, contact, minReward, policy, say, finishing, leaving, jobsMax } =
     options;
   const whenIdle = policy !== null;
   const paid = { minReward: minReward.toString(), ...(contact && { contact }) };
-  const itself = { capabilities, whenIdle, ...paid };
-  const register = () => market.speak("POST /api/v1/workers/register", itself);
+  const registration = { capabilities, whenIdle, ...paid };
+  const register = () => market.speak("POST /api/v1/workers/register", registration);
   await register();
   say(`registered as ${market.address}`);
   const attempts = new Map<string, Attempt>();
   const outcomes: Outcome[] = [];
-  const isWanted = () =>
+  const acceptsJobs = () =>
     !finishing.aborted && (jobsMax === null || outcomes.length + attempts.size < jobsMax);
-  const isFree = () => isWanted() && (device?.isFree() ?? true);
-  const beat = () =>
+  const isFree = () => acceptsJobs() && (device?.isFree() ?? true);
+  const sendHeartbeat = () =>
     market.speak("POST /api/v1/workers/heartbeat", { free: isFree() }).catch((error) => {
-      // A worker that was away for long is no longer registered.
+      // A worker that was unreachable for long is no longer registered.
       if (error instanceof RefusedError) register().catch(() => undefined);
     });
-  const beating = setInterval(beat, beatMs);
-  const watched = { say, attempts: () => attempts.values(), onChange: beat };
+  const heartbeatTimer = setInterval(sendHeartbeat, heartbeatMs);
+  const watched = { say, attempts: () => attempts.values(), onChange: sendHeartbeat };
   const device = policy === null ? null : watchDevice({ policy, ...watched });
   leaving.addEventListener("abort", () => {
     for (const each of attempts.values()) each.giveBack();
   });
 
-  while (isWanted()) {
+  while (acceptsJobs()) {
     if (isFree()) {
-      for (const { id } of await offers(options)) {
-        if (attempts.has(id) || !isWanted()) continue;
-        const begun = attempt(id, options);
-        attempts.set(id, begun);
-        void begun.ended.then((outcome) => {
+      for (const { id } of await fetchOffers(options)) {
+        if (attempts.has(id) || !acceptsJobs()) continue;
+        const started = startAttempt(id, options);
+        attempts.set(id, started);
+        void started.ended.then((outcome) => {
           attempts.delete(id);
           outcomes.push(outcome);
         });
       }
     }
-    if (isWanted()) await pause(lookMs, undefined, { signal: finishing }).catch(() => undefined);
+    if (acceptsJobs())
+      await pause(pollIntervalMs, undefined, { signal: finishing }).catch(() => undefined);
   }
   // From now on it reports no free room: a job that is offered to it would wait in vain.
-  const farewell = Promise.race([beat(), pause(farewellMsMax)]);
-  await Promise.all([farewell, ...[...attempts.values()].map(({ ended }) => ended)]);
-  clearInterval(beating);
+  const lastHeartbeat = Promise.race([sendHeartbeat(), pause(lastHeartbeatTimeoutMs)]);
+  await Promise.all([lastHeartbeat, ...[...attempts.values()].map(({ ended }) => ended)]);
+  clearInterval(heartbeatTimer);
   device?.end();
   return outcomes;
 }
 
-async function offers({ market, say }: WorkerOptions): Promise<readonly Offer[]> {
+async function fetchOffers({ market, say }: WorkerOptions): Promise<readonly Offer[]> {
   const query = { worker: market.address };
   try {
     return await market.ask<readonly Offer[]>("GET /api/v1/jobs/available", { query });

@@ -5,7 +5,7 @@
 
 import { sha256, sha384 } from "@noble/hashes/sha2";
 import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
-import { jsonOf } from "../../../node/src/textFile.ts";
+import { parseJsonText } from "../../../node/src/textFile.ts";
 import type { MeasuredEvent, RegisterIndex } from "./register.ts";
 
 export type OsImage = {
@@ -70,7 +70,7 @@ export function vmConfig(image: OsImage): string {
  * @throws Error that names the entry, and what was expected
  */
 export function parseBootLog(json: string): readonly MeasuredEvent[] {
-  const value = jsonOf(json);
+  const value = parseJsonText(json);
   if (!Array.isArray(value)) throw new Error("expected an array of events");
   return value.map(parseEntry);
 }

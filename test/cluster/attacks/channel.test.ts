@@ -58,7 +58,7 @@ async function increment(pin: string): Promise<string> {
   const socket = connect({ port, host: third.host, rejectUnauthorized: false });
   await once(socket, "secureConnect");
   const key = socket.getPeerX509Certificate()?.publicKey ?? expect.unreachable();
-  const shown = pinOf(hash("sha256", key.export({ type: "spki", format: "der" })));
+  const shown = formatPin(hash("sha256", key.export({ type: "spki", format: "der" })));
   if (shown !== pin) {
     socket.destroy();
     throw new Error(`${shown} is not the pinned key`);
@@ -94,7 +94,7 @@ test("a host that ends TLS with a key of its own can lie to who does not look, a
     if (member.endpoint !== between.url) expect(failures).toEqual([]);
     else {
       expect(failures).toMatchObject([{ check: "TLS key", expected: pin }]);
-      expect(failures[0]?.actual).toContain(pinOf(hostsOwn.tlsKey));
+      expect(failures[0]?.actual).toContain(formatPin(hostsOwn.tlsKey));
       expect(member.pin).toBeNull();
     }
   }
@@ -114,7 +114,9 @@ test("a client that pins does not say a word to such a host", async () => {
   const value = await counter();
   between.behave({ relayed: 0, change: (answer) => answer });
   const heard = between.read.length;
-  await expect(increment(pin)).rejects.toThrow(`${pinOf(hostsOwn.tlsKey)} is not the pinned key`);
+  await expect(increment(pin)).rejects.toThrow(
+    `${formatPin(hostsOwn.tlsKey)} is not the pinned key`,
+  );
   expect(between.read).toHaveLength(heard);
   expect(await counter()).toBe(value);
 });

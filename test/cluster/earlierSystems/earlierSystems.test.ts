@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { meaningOf } from "../../../node/src/framework/alias.ts";
+import { resolveAlias } from "../../../node/src/framework/alias.ts";
 import { aliases } from "../../../node/src/services/aliases.ts";
 import { canteen } from "./canteen.ts";
 import { distributedCounter } from "./distributedCounter.ts";
@@ -105,7 +105,7 @@ test("with permissions on, another name opens nothing", () =>
     ] as const) {
       const closed: string[] = [];
       for (const alias of aliases.filter((one) => "to" in one)) {
-        const own = await refusalOf(meaningOf(alias, {}).to, headers);
+        const own = await refusalOf(resolveAlias(alias, {}).to, headers);
         expect(await refusalOf(alias.route, headers), alias.route).toBe(own);
         if (own === refused) closed.push(alias.route);
       }

@@ -13,9 +13,9 @@ import { main as doctor } from "../../../scripts/commands/doctor/main.ts";
 import { developer, developmentBookCreation } from "../../../scripts/contracts/deploymentBook.ts";
 import { computeJobAddresses } from "../../../scripts/contracts/jobBook.ts";
 import { receiptOf } from "../../../scripts/lib/viem.ts";
-import { accountOf, endow } from "../../../scripts/operations/jobs/account.ts";
-import { fund } from "../../../scripts/operations/jobs/book.ts";
-import { finish } from "../../../scripts/operations/jobs/finish.ts";
+import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operations/jobs/account.ts";
+import { fundJob } from "../../../scripts/operations/jobs/book.ts";
+import { settleJob } from "../../../scripts/operations/jobs/finish.ts";
 import { openMarket } from "../../../scripts/operations/worker/market.ts";
 import { once } from "./row.ts";
 import {
@@ -107,8 +107,8 @@ export async function upload(text: string): Promise<string> {
 export const jobBook = () => computeJobAddresses(cluster.deployment.contract).jobBook;
 
 async function accountFor({ key }: Worker) {
-  const account = accountOf(key, chain());
-  await endow(account, chain());
+  const account = createAccount(key, chain());
+  await fundOnDevelopmentChain(account, chain());
   return account;
 }
 
@@ -129,7 +129,7 @@ export const paidJob = once(async () => {
   const wanted = { ...description, requirements: { cpu: 1, memory_mb: 64, gpu_model: "H100" } };
   const descriptionHash = Hash.keccak256(Hex.fromString(sortedJson(wanted)));
   const terms = { reward: ether, deadline: wanted.deadline, reviewSeconds: 3_600 };
-  const id = await fund(account, jobBook(), { ...terms, descriptionHash, inputCid });
+  const id = await fundJob(account, jobBook(), { ...terms, descriptionHash, inputCid });
   await shows(`/api/jobs/${id}`, { status: "open" });
   await call(`POST /api/v1/jobs/${id}/description`, wanted);
   await say(worker.key, "POST /api/v1/workers/heartbeat");
@@ -137,10 +137,10 @@ export const paidJob = once(async () => {
   const offered = await read(`/api/v1/jobs/available?worker=${worker.address}`);
   await complete(worker, id);
   await say(creator.key, `PUT /api/jobs/${id}/status`, { status: "confirmed", quality: 95 });
-  const before = await accountOf(worker.key, chain()).balance();
+  const before = await createAccount(worker.key, chain()).balance();
   const market = await openMarket({ members: [urlOf(there)], signer: creator.key, contract: null });
-  await finish({ market, account, rpc: chain(), book: jobBook() }, id);
-  const earned = (await accountOf(worker.key, chain()).balance()) - before;
+  await settleJob({ market, account, rpc: chain(), book: jobBook() }, id);
+  const earned = (await createAccount(worker.key, chain()).balance()) - before;
   return { ...worker, id, inputCid, offered, earned };
 });
 

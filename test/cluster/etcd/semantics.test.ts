@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { main as store } from "../../../scripts/commands/store/main.ts";
 import { findEtcd, startEtcd } from "../../../scripts/lab/bench/etcd.ts";
-import type { Subject } from "../../../scripts/lab/bench/subject.ts";
+import type { BenchSystem } from "../../../scripts/lab/bench/subject.ts";
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
 import { findBasePort } from "../../../scripts/target/ports.ts";
@@ -17,7 +17,7 @@ import { anyCall, type Call } from "./calls.ts";
 const callCount = 600;
 let dataDir: string;
 let cluster: Cluster;
-let etcd: Subject | null = null;
+let etcd: BenchSystem | null = null;
 
 /** In Debian the package is `etcd-server`. */
 function etcdProgram(): string | null {

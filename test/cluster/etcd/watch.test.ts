@@ -7,10 +7,10 @@ import {
   txnRequest,
   txnResponse,
 } from "../../../node/src/stateMachine/etcd/schema.ts";
-import { bytesOf } from "../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../node/src/store/keyspace.ts";
-import { ask } from "../../../scripts/lab/chaos/clients/etcd.ts";
-import { follow } from "../../../scripts/lab/chaos/clients/storeClients.ts";
+import { callEtcd } from "../../../scripts/lab/chaos/clients/etcd.ts";
+import { watchWithFailover } from "../../../scripts/lab/chaos/clients/storeClients.ts";
 import { createChanges } from "../../../scripts/lab/chaos/judge/changes.ts";
 import { encodeValue } from "../../../scripts/lab/chaos/largeValues.ts";
 import { becomes } from "../../../scripts/lib/wait.ts";
@@ -25,13 +25,13 @@ const batchCount = Math.ceil(changeCount / changesAtOnce);
 const cluster = useCluster();
 
 const txn = { path: "kv/txn", request: txnRequest, response: txnResponse };
-const counted = bytesOf("batch");
+const counted = toBytes("batch");
 
 /** Writes batch `nth` once, at any member that accepts it. The guard fails if the batch was already written. */
 async function write(nth: number): Promise<void> {
-  const keys = Array.from({ length: changesAtOnce - 1 }, (_, at) => bytesOf(`chaos/${at}`));
+  const keys = Array.from({ length: changesAtOnce - 1 }, (_, at) => toBytes(`chaos/${at}`));
   // Every second batch has values that are kept in files.
-  const value = bytesOf(encodeValue(String(nth)));
+  const value = toBytes(encodeValue(String(nth)));
   const success = [counted, ...keys].map((key) =>
     create(requestOp, { request_put: create(putRequest, { key, value }) }),
   );
@@ -40,7 +40,7 @@ async function write(nth: number): Promise<void> {
   const isWritten = await becomes(async () => {
     at += 1;
     const url = cluster.nodes[at % cluster.nodes.length]?.url ?? "";
-    const { outcome } = await ask(url, txn, { compare: [guard], success });
+    const { outcome } = await callEtcd(url, txn, { compare: [guard], success });
     return outcome === "ok";
   }, patience.timeout);
   expect(isWritten, `batch ${nth}`).toBe(true);
@@ -57,7 +57,13 @@ test("100,000 changes reach each watch once, in order, over lost leaders and mem
   const over = new AbortController();
   const followers = nodes.map(({ name }) => changes.follow(`the watch of ${name}`, firstRevision));
   const watching = followers.map((follower, node) =>
-    follow({ nodes, follower, node, nowNs: () => performance.now(), signal: over.signal }),
+    watchWithFailover({
+      nodes,
+      follower,
+      node,
+      nowNs: () => performance.now(),
+      signal: over.signal,
+    }),
   );
   const leaders: number[] = [];
   const loseLeader = async () => {
@@ -83,7 +89,7 @@ test("100,000 changes reach each watch once, in order, over lost leaders and mem
   }
   const last = firstRevision + batchCount;
   await expect
-    .poll(() => followers.map((follower) => follower.seen()), patience)
+    .poll(() => followers.map((follower) => follower.lastRevision()), patience)
     .toEqual(nodes.map(() => last));
   over.abort();
   await Promise.all(watching);

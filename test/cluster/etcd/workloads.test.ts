@@ -7,12 +7,12 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
-import { answerTo, bodyOf } from "../../../node/src/runtime/calls/answerTo.ts";
+import { readResponseBody, waitForResponse } from "../../../node/src/runtime/calls/answerTo.ts";
 import { main as admission } from "../../../scripts/commands/admission.ts";
 import { main as workload } from "../../../scripts/commands/workload.ts";
-import { contentOf } from "../../../scripts/operations/worker/content.ts";
+import { createContentClient } from "../../../scripts/operations/worker/content.ts";
 import { openMarket } from "../../../scripts/operations/worker/market.ts";
-import { work } from "../../../scripts/operations/worker/worker.ts";
+import { runWorker } from "../../../scripts/operations/worker/worker.ts";
 import { guestSocket } from "../../../scripts/target/layout.ts";
 import { readRecord } from "../../../scripts/target/record.ts";
 import type { Identity } from "../../support/authority.ts";
@@ -31,7 +31,7 @@ async function call(path: string, body: object, identity: Partial<Identity>, aut
   const url = new URL(`/v3/${path}`, cluster.nodes[2]?.url);
   const asked = request(url, { ...options, rejectUnauthorized: false });
   asked.end(JSON.stringify(body));
-  return (await bodyOf(await answerTo(asked), 65_536)).toString();
+  return (await readResponseBody(await waitForResponse(asked), 65_536)).toString();
 }
 
 /**
@@ -107,9 +107,9 @@ test("a worker that is such a workload is verified by its quote, while that is s
   const members = [`http://127.0.0.1:${port}`];
   const leaving = new AbortController();
   const market = await openMarket({ members, signer: `0x${"a1".repeat(32)}`, contract: null });
-  const working = work({
+  const working = runWorker({
     market,
-    content: contentOf(market),
+    content: createContentClient(market),
     contact: null,
     minReward: 0n,
     policy: null,

@@ -15,8 +15,8 @@ import { tick } from "../../../scripts/commands/start/clock.ts";
 import { keyIn } from "../../../scripts/lib/key.ts";
 import { headOf } from "../../../scripts/local/chain/blocks.ts";
 import { openJobs } from "../../../scripts/operations/jobs/open.ts";
-import { wasmProgram } from "../../../scripts/operations/worker/wasm.ts";
-import { work } from "../../../scripts/operations/worker/worker.ts";
+import { createWasmProgram } from "../../../scripts/operations/worker/wasm.ts";
+import { runWorker } from "../../../scripts/operations/worker/worker.ts";
 import { launchBrowser, noBrowser } from "../../support/browser.ts";
 import type { useCluster } from "../../support/cluster.ts";
 import { patienceMs } from "../../support/patience.ts";
@@ -78,7 +78,7 @@ async function pipeline(cluster: Cluster): Promise<void> {
   const { market, content } = await open("renderer.key");
   const { signal } = new AbortController();
   const machine = { cpu: 1, memoryMb: 512, gpuModel: null, vramMb: 0, network: false };
-  const outcomes = await work({
+  const outcomes = await runWorker({
     market,
     content,
     say: () => undefined,
@@ -89,7 +89,7 @@ async function pipeline(cluster: Cluster): Promise<void> {
     policy: null,
     jobsMax: 2,
     shareOutput: true,
-    programs: { wasm: wasmProgram(content) },
+    programs: { wasm: createWasmProgram(content) },
     capabilities: { ...machine, docker: false, wasm: true },
   });
   expect(outcomes).toEqual(["completed", "completed"]);

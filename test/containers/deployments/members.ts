@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "vitest";
-import type { viewOf } from "../../../node/src/services/deployments/views.ts";
+import type { toDeploymentView } from "../../../node/src/services/deployments/views.ts";
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
 import { findBasePort, whileBuildingMs } from "../../../scripts/target/ports.ts";
@@ -13,7 +13,7 @@ import { docker } from "../project.ts";
 export const engineSocket = "/var/run/docker.sock";
 export const patience = { timeout: 120_000, interval: 250 };
 
-export type Shown = ReturnType<typeof viewOf>;
+export type Shown = ReturnType<typeof toDeploymentView>;
 export type Members = {
   readonly cluster: Cluster;
   readonly dataDir: string;

@@ -1,7 +1,7 @@
 /** Any environment leads to a configuration within its ranges, or to an error that names the variable. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Config, type ConfigRead, readConfig } from "../../../node/src/config/config.ts";
+import { type Config, type ReadConfigResult, readConfig } from "../../../node/src/config/config.ts";
 import { runs } from "../support/runs.ts";
 
 const secret = "hunter2";
@@ -165,7 +165,7 @@ function expectInRange(config: Config): void {
 }
 
 function expectNamed(
-  { problems }: Extract<ConfigRead, { ok: false }>,
+  { problems }: Extract<ReadConfigResult, { ok: false }>,
   environment: Readonly<Record<string, string>>,
 ): void {
   expect(problems.length).toBeGreaterThan(0);

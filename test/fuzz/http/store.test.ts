@@ -18,7 +18,7 @@ import {
   watchResponse,
 } from "../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../node/src/stateMachine/etcd/wire.ts";
-import { bytesOf } from "../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../node/src/store/bytes.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { change, changes, harm, harms } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
@@ -35,7 +35,7 @@ afterAll(() => target.close());
 const urlOf = (path: string) => `http://127.0.0.1:${target.port}/v3/${path}`;
 
 async function put(key: string, value = ""): Promise<void> {
-  const request = create(putRequest, { key: bytesOf(key), value: bytesOf(value) });
+  const request = create(putRequest, { key: toBytes(key), value: toBytes(value) });
   const body = JSON.stringify(toJson(putRequest, request));
   const response = await inTime(() => fetch(urlOf("kv/put"), { method: "POST", body }));
   expect([response.status, await response.json()]).toEqual([200, expect.anything()]);
@@ -102,7 +102,7 @@ async function recorded(): Promise<Uint8Array> {
   const port = typeof address === "object" ? address?.port : undefined;
   const session = connect(`http://127.0.0.1:${port}`);
   const stream = open(session, "etcdserverpb.KV/Put");
-  stream.end(framed(encode(putRequest, create(putRequest, { key: bytesOf("a") }))));
+  stream.end(framed(encode(putRequest, create(putRequest, { key: toBytes("a") }))));
   await text(stream);
   session.destroy();
   relay.close();
@@ -148,7 +148,7 @@ function open(session: ClientHttp2Session, path: string): ClientHttp2Stream {
 
 const say = (stream: ClientHttp2Stream, request: Partial<ValueOf<typeof watchRequest>>) =>
   stream.write(framed(encode(watchRequest, create(watchRequest, request))));
-const everything = create(watchCreateRequest, { key: bytesOf("\0"), range_end: bytesOf("\0") });
+const everything = create(watchCreateRequest, { key: toBytes("\0"), range_end: toBytes("\0") });
 
 /** A watch on all keys, by a client that reads its events. */
 function watch(session: ClientHttp2Session) {

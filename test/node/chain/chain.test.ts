@@ -9,7 +9,7 @@ import {
   mandate,
   noHash,
 } from "../../../node/src/consensus/state/ids.ts";
-import { rosterOf } from "../../../node/src/consensus/state/roster.ts";
+import { createRoster } from "../../../node/src/consensus/state/roster.ts";
 import { sha256Chain } from "../../../node/src/storage/digest.ts";
 import { faultOf } from "../../support/faults.ts";
 import { coldAfter, genesisOf } from "../consensus/support.ts";
@@ -46,7 +46,7 @@ test("before anyone registered, there is no mandate, no leader and no member", a
   expect(view).toEqual({
     mandate: 0,
     leader: null,
-    roster: rosterOf([], sha256Chain),
+    roster: createRoster([], sha256Chain),
     genesisSize: 3,
     coldMandate: 0,
     beginnings: [],
@@ -112,7 +112,7 @@ test("the registration that completes the genesis starts mandate 1 under a leade
   expect(view.mandate).toBe(1);
   expect(members.map(({ id }) => id).sort()).toEqual([0, 1, 2].map(walletOf).sort());
   expect(members.map(({ id }) => id)).toContain(view.leader);
-  expect(view.roster).toEqual(rosterOf(members, sha256Chain));
+  expect(view.roster).toEqual(createRoster(members, sha256Chain));
   expect(view.beginnings).toEqual([genesisOf(view.roster)]);
   expect(await chainOf(0).standing()).toMatchObject({ kind: "registered", waiting: false });
 });

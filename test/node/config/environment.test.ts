@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { readConfig, variableNames } from "../../../node/src/config/config.ts";
-import { leftToHost } from "../../../node/src/config/leftToHost.ts";
+import { hostSettableVariables } from "../../../node/src/config/leftToHost.ts";
 
 const textOf = (path: string) => readFileSync(join(import.meta.dirname, "../../..", path), "utf8");
 const sorted = (names: readonly string[]) => [...names].sort();
@@ -75,13 +75,13 @@ test("the measured compose file has every variable, with the node's own defaults
 
 test("the measured compose file leaves exactly the allowed variables to the host", () => {
   const open = Object.keys(container).filter((name) => isOpen(container[name] ?? ""));
-  expect(open).toEqual(leftToHost);
-  expect(namesIn(introduction)).toEqual(leftToHost);
+  expect(open).toEqual(hostSettableVariables);
+  expect(namesIn(introduction)).toEqual(hostSettableVariables);
 });
 
 test("the security page describes the threat from a host for every variable", () => {
   const left = threatsTo("### What the host chooses");
   const fixed = threatsTo("### What the compose file fixes");
-  expect(left).toEqual(leftToHost);
+  expect(left).toEqual(hostSettableVariables);
   expect(sorted([...left, ...fixed])).toEqual(sorted(variableNames));
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { readConfig, variableNames } from "../../../node/src/config/config.ts";
-import { otherNames } from "../../../node/src/config/otherNames.ts";
+import { foreignNames } from "../../../node/src/config/otherNames.ts";
 import type { Environment } from "../../../node/src/config/values.ts";
 
 const required = {
@@ -45,7 +45,7 @@ test.each([
   expect(read(environment).config).toMatchObject(config);
 });
 
-test.each(otherNames)("%s gets one warning, which does not repeat its value", (name) => {
+test.each(foreignNames)("%s gets one warning, which does not repeat its value", (name) => {
   const { warnings } = read({ [name]: "top secret" });
   expect(warnings).toEqual([expect.stringMatching(`^${name}: ignored`)]);
   expect(warnings.join()).not.toContain("top secret");
@@ -63,7 +63,7 @@ test.each([
     "STARKNET_RPC_URL CONTRACT_ABI_PATH NETWORK ENABLE_EVENT_INDEXING START_BLOCK INDEXER_POLL_INTERVAL LOG_LEVEL LOG_DIR",
   ],
 ])("no variable of %s is passed over in silence", (_, names) => {
-  expect([...variableNames, ...otherNames]).toEqual(expect.arrayContaining(names.split(" ")));
+  expect([...variableNames, ...foreignNames]).toEqual(expect.arrayContaining(names.split(" ")));
 });
 
 test("options win over variables, and are checked like them", () => {

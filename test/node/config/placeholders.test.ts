@@ -1,7 +1,7 @@
 /** Addresses with placeholders, which a node fills in once it knows its own identity. */
 import { expect, test } from "vitest";
 import { readConfig } from "../../../node/src/config/config.ts";
-import { addressWith, hostPattern } from "../../../node/src/config/placeholders.ts";
+import { fillPlaceholders, hostPattern } from "../../../node/src/config/placeholders.ts";
 
 const ids = { instanceId: "ab".repeat(20), appId: "cd".repeat(20) };
 const byGateway = {
@@ -20,8 +20,10 @@ function problemsOf(environment: Readonly<Record<string, string>>): readonly str
 test("placeholders in a node's addresses are filled with its ids and its gateway's domain", () => {
   const read = readConfig(byGateway);
   const { endpoint, peerEndpoint } = read.ok ? read.config : expect.unreachable();
-  expect(addressWith(endpoint, ids)).toBe(`https://${ids.instanceId}-8080s.gw-1.example`);
-  expect(addressWith(peerEndpoint, ids)).toBe(`${ids.appId}-${ids.instanceId}.gw-1.example:443`);
+  expect(fillPlaceholders(endpoint, ids)).toBe(`https://${ids.instanceId}-8080s.gw-1.example`);
+  expect(fillPlaceholders(peerEndpoint, ids)).toBe(
+    `${ids.appId}-${ids.instanceId}.gw-1.example:443`,
+  );
 });
 
 test("an unknown placeholder is reported together with the valid ones", () => {

@@ -5,7 +5,6 @@ import { term } from "../../../node/src/consensus/state/ids.ts";
 import {
   append,
   batchAfter,
-  between,
   compact,
   entryAt,
   isGreater,
@@ -13,6 +12,7 @@ import {
   logAfter,
   origin,
   positionAt,
+  sliceEntries,
   truncate,
 } from "../../../node/src/consensus/state/log.ts";
 import { chain, command } from "./support.ts";
@@ -76,7 +76,7 @@ function expectEqual({ log, plain }: Pair): void {
       index === before.index ? before : entry === undefined ? null : positionOf(entry);
     expect(positionAt(log, index)).toEqual(position);
     if (index < before.index) continue;
-    expect(between(log, index, log.last.index)).toEqual(entries.slice(index - before.index));
+    expect(sliceEntries(log, index, log.last.index)).toEqual(entries.slice(index - before.index));
   }
 }
 

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
+  createSubtreeLookup,
   emptyFrontier,
   extend,
-  pathOf,
+  inclusionPath,
   rootOf,
   rootOfPath,
-  subtreesOf,
 } from "../../../node/src/consensus/checkpoints/merkle.ts";
 import type { Hash } from "../../../node/src/consensus/state/ids.ts";
 import { plainPath, plainRoot, sha256, plainTree as tree } from "../../support/plainTree.ts";
@@ -24,7 +24,7 @@ function keptPath(place: { index: number; size: number }, before: number): reado
     expect(index).toBeGreaterThan(before);
     return entries[index - 1] as Hash;
   };
-  return pathOf(place, subtreesOf(frontier, hashAt, tree), tree);
+  return inclusionPath(place, createSubtreeLookup(frontier, hashAt, tree), tree);
 }
 
 test("the frontier's root is the tree head of the definition, at every size", () => {

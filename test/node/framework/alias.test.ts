@@ -2,9 +2,9 @@
 import { expect, test } from "vitest";
 import {
   type Alias,
-  commandsOf,
+  createCommandFinder,
   readInAnyCase,
-  translated,
+  translateFields,
 } from "../../../node/src/framework/alias.ts";
 import { service, z } from "../../../node/src/framework/service.ts";
 
@@ -38,19 +38,22 @@ test("schema field names are translated at any depth, and client-chosen names ar
     restart: { atMost: 3 },
     byName: { host_port: { hostPort: 2 } },
   };
-  expect(translated(alias, body, given)).toEqual(meant);
+  expect(translateFields(alias, body, given)).toEqual(meant);
   expect(body.safeParse(meant).success).toBe(true);
 });
 
 test("non-object input is left for the schema to refuse", () => {
   for (const given of [null, 7, "text", [{ spec: 1 }]]) {
-    expect(translated(alias, body, given)).toBe(given);
+    expect(translateFields(alias, body, given)).toBe(given);
   }
-  expect(translated(alias, body, { spec: [null, 7] })).toEqual({ containerSpec: [null, 7] });
+  expect(translateFields(alias, body, { spec: [null, 7] })).toEqual({ containerSpec: [null, 7] });
 });
 
 test("a command is found by its own route and by its alias, but a query is not", () => {
-  const find = commandsOf(boxes, [alias, { route: "POST /read/:id", to: "GET /boxes/:id" }]);
+  const find = createCommandFinder(boxes, [
+    alias,
+    { route: "POST /read/:id", to: "GET /boxes/:id" },
+  ]);
   const own = find("POST /boxes/:id", { spec: 1 });
   expect(own).toMatchObject({ call: { route: "POST /boxes/:id" }, body: { spec: 1 } });
   expect(find("POST /old/:id", { spec: 1 })).toEqual({ ...own, body: { containerSpec: 1 } });
@@ -61,16 +64,16 @@ test("a command is found by its own route and by its alias, but a query is not",
 
 test("input that the schema refuses anyway is not translated", () => {
   const fields = Object.fromEntries(Array.from({ length: 101 }, (_, nth) => [`k${nth}`, 1]));
-  expect(() => translated(alias, body, { spec: fields })).toThrow("request.invalid");
-  expect(translated(alias, body, { by_name: fields })).toEqual({ byName: fields });
+  expect(() => translateFields(alias, body, { spec: fields })).toThrow("request.invalid");
+  expect(translateFields(alias, body, { by_name: fields })).toEqual({ byName: fields });
   const crowd = Array.from({ length: 4 }, () => ({ host_port: 1 }));
-  expect(translated(alias, body, { hosts: crowd })).toEqual({ hosts: crowd });
-  expect(translated(alias, body, { hosts: crowd.slice(1) })).toEqual({
+  expect(translateFields(alias, body, { hosts: crowd })).toEqual({ hosts: crowd });
+  expect(translateFields(alias, body, { hosts: crowd.slice(1) })).toEqual({
     hosts: crowd.slice(1).map(() => ({ hostPort: 1 })),
   });
   let deep: unknown = [];
   for (let depth = 0; depth < 100_000; depth += 1) deep = [deep];
-  expect(translated(alias, body, { restart: deep })).toHaveProperty("restart");
+  expect(translateFields(alias, body, { restart: deep })).toHaveProperty("restart");
 });
 
 test("a call's own route accepts snake_case only if the names as sent are invalid", () => {

@@ -1,6 +1,6 @@
 /** Copies of tables elsewhere, made page by page while the tables change. */
 import { expect, test } from "vitest";
-import type { Reached } from "../../../node/src/framework/changeTypes.ts";
+import type { ChangeCursor } from "../../../node/src/framework/changeTypes.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
 
@@ -21,7 +21,7 @@ function createLibrary() {
     remove: (id: string) => cluster.call("DELETE /books/:id", { params: { id } }),
     lend: (id: string) => cluster.call("PUT /loans/:id", { params: { id } }),
     /** Takes one page, and returns where the next one begins. */
-    take(since: Reached | null): Reached {
+    take(since: ChangeCursor | null): ChangeCursor {
       const { changes, reached } = at.changes(since) ?? { changes: [], reached: { revision: -1 } };
       for (const { table, id, row } of changes) {
         if (row === null) copy.delete(`${table} ${id}`);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readAs } from "../../../node/src/framework/expected.ts";
+import { parseInput } from "../../../node/src/framework/expected.ts";
 import { z } from "../../../node/src/framework/service.ts";
 
 const whole = "a whole number from -9007199254740991 to 9007199254740991";
@@ -33,18 +33,18 @@ test.each<[z.ZodType, unknown, string]>([
 ])(
   "%# a validation error says what was expected, in the framework's or the author's words",
   (schema, given, said) => {
-    expect(readAs(schema, "body", given)).toEqual({ problems: [`body: ${said}`] });
+    expect(parseInput(schema, "body", given)).toEqual({ problems: [`body: ${said}`] });
   },
 );
 
 test("an invalid record key is refused with the author's message", () => {
   const schema = z.record(z.string().min(3, "expected a name"), z.string());
-  expect(readAs(schema, "body", { b: "" })).toEqual({ problems: ["body.b: expected a name"] });
+  expect(parseInput(schema, "body", { b: "" })).toEqual({ problems: ["body.b: expected a name"] });
 });
 
 test("an error names the first unknown fields and counts the rest", () => {
   const given = Object.fromEntries(Array.from({ length: 1_000 }, (_, at) => [`n${at}`, at]));
-  expect(readAs(z.strictObject({ on: z.boolean().optional() }), "body", given)).toEqual({
+  expect(parseInput(z.strictObject({ on: z.boolean().optional() }), "body", given)).toEqual({
     problems: [
       'body: unknown field "n0" or "n1" or "n2" or "n3" or "n4" and 995 more: expected only "on"',
     ],
@@ -52,14 +52,14 @@ test("an error names the first unknown fields and counts the rest", () => {
 });
 
 test("an error lists the first problems and counts the rest", () => {
-  const read = readAs(z.array(z.boolean()), "body", Array(100).fill("x"));
+  const read = parseInput(z.array(z.boolean()), "body", Array(100).fill("x"));
   const problems = "problems" in read ? read.problems : [];
   expect(problems).toHaveLength(21);
   expect(problems.at(-1)).toBe("body: 80 more problems");
 });
 
 test("a long name in a problem's path is truncated", () => {
-  const read = readAs(z.record(z.string(), z.boolean()), "body", { ["x".repeat(1_000)]: 1 });
+  const read = parseInput(z.record(z.string(), z.boolean()), "body", { ["x".repeat(1_000)]: 1 });
   expect(read).toEqual({ problems: [`body.${"x".repeat(60)}…: expected true or false, got 1`] });
 });
 
@@ -69,7 +69,7 @@ test("each problem includes its path", () => {
     by: z.record(z.string(), z.boolean()),
   });
   const given = { lots: [{ id: "a" }, { id: 1 }], by: { anna: 2 } };
-  expect(readAs(schema, "body", given)).toEqual({
+  expect(parseInput(schema, "body", given)).toEqual({
     problems: [
       "body.lots.1.id: expected a text, got 1",
       "body.by.anna: expected true or false, got 2",

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
 import {
-  callOf,
-  handlersOf,
-  keysThatAre,
-  requestFor,
+  createHandlers,
+  listKeysWithOption,
+  toCallCommand,
+  toRequest,
 } from "../../../node/src/framework/command.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
 import { create } from "../../../node/src/stateMachine/etcd/message.ts";
@@ -18,7 +18,7 @@ import {
 import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
-import { bytesOf } from "../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../node/src/store/bytes.ts";
 import { storeOptions } from "../../support/raising.ts";
 
 const bank = service("bank", {
@@ -28,8 +28,8 @@ const bank = service("bank", {
 
 const machine = createStateMachine({
   ...storeOptions,
-  guarded: keysThatAre("guarded", [bank]),
-  handlers: handlersOf([bank], {
+  guarded: listKeysWithOption("guarded", [bank]),
+  handlers: createHandlers([bank], {
     leader: () => null,
     cluster: () => ({ chainId: 1, contract: "0x", members: [], departing: [], slots: {} }),
     nowMs: () => 0,
@@ -56,16 +56,20 @@ function etcd(operation: Partial<RequestOp>): unknown {
     encodeRequest({ caller: null, service: "etcd/txn", idempotencyKey: null, command }),
   );
 }
-const put = (key: string) => etcd({ request_put: create(putRequest, { key: bytesOf(key) }) });
+const put = (key: string) => etcd({ request_put: create(putRequest, { key: toBytes(key) }) });
 const deleteFrom = (key: string, end: string) => {
-  const range = { key: bytesOf(key), range_end: bytesOf(end) };
+  const range = { key: toBytes(key), range_end: toBytes(end) };
   return etcd({ request_delete_range: create(deleteRangeRequest, range) });
 };
 
 test("a guarded table can be written only by its service", () => {
-  const command = callOf("POST /paid/:to", { params: { to: "ann" }, query: null, body: undefined });
+  const command = toCallCommand("POST /paid/:to", {
+    params: { to: "ann" },
+    query: null,
+    body: undefined,
+  });
   const by = { caller: null, idempotencyKey: null };
-  expect(faultOf(encodeRequest(requestFor(bank, command, by)))).toBeNull();
+  expect(faultOf(encodeRequest(toRequest(bank, command, by)))).toBeNull();
   const denied = "etcdserver: permission denied: this key is written by its service alone";
   expect(put("dstack-cluster/bank/paid/bob")).toBe(denied);
   expect(deleteFrom("dstack-cluster/", "e")).toBe(denied);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
-import { callOf, handlersOf, requestFor } from "../../../node/src/framework/command.ts";
+import { createHandlers, toCallCommand, toRequest } from "../../../node/src/framework/command.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
 import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
@@ -64,7 +64,7 @@ test("a repeated command does not run again, and returns its response only if th
     ...storeOptions,
     rootPassword: "",
     contractRoles: (name) => given.get(name) ?? [],
-    handlers: handlersOf([orders], {
+    handlers: createHandlers([orders], {
       leader: () => null,
       cluster: () => ({ chainId: 1, contract: "", members: [], departing: [], slots: {} }),
       nowMs: () => 0,
@@ -73,8 +73,8 @@ test("a repeated command does not run again, and returns its response only if th
       onTaken: () => undefined,
     }),
   });
-  const command = callOf("POST /orders", { params: {}, query: null, body: undefined });
-  const request = requestFor(orders, command, { caller: "ada", idempotencyKey: "order-17" });
+  const command = toCallCommand("POST /orders", { params: {}, query: null, body: undefined });
+  const request = toRequest(orders, command, { caller: "ada", idempotencyKey: "order-17" });
   const ask = (index: number) => {
     const place = { index, term: term(1), timeMs: 5 };
     const proposed = leader.propose(encodeRequest(request), place);

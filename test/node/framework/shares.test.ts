@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { createShares } from "../../../node/src/framework/shares.ts";
+import { createFairLimiter } from "../../../node/src/framework/shares.ts";
 
 test("one address gets at most half of the slots, and releases each once", () => {
-  const shares = createShares(8);
+  const shares = createFairLimiter(8);
   const own = Array.from({ length: 8 }, () => shares.take("a"));
   expect(own.filter((leave) => leave !== null)).toHaveLength(4);
   expect(shares.take("b")).not.toBeNull();
@@ -16,7 +16,7 @@ test("one address gets at most half of the slots, and releases each once", () =>
 test("one address gets about half of the slots that several limiters share", () => {
   for (const doors of [1, 2, 4, 6]) {
     const own = Array.from({ length: doors }, () => {
-      const shares = createShares(64);
+      const shares = createFairLimiter(64);
       return Array.from({ length: 64 }, () => shares.take("a", doors)).filter(Boolean).length;
     });
     const all = own.reduce((sum, each) => sum + each);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { requestHeadOf } from "../../../node/src/http/asHttp1.ts";
+import { toHttp1RequestHead } from "../../../node/src/http/asHttp1.ts";
 import type { Headers } from "../../../node/src/http/http2/hpack.ts";
 
 const scheme = [":scheme", "https"] as const;
@@ -7,11 +7,11 @@ const get: Headers = [[":method", "GET"], scheme, [":path", "/a?b"]];
 
 test("the authority becomes the host, and a body of unknown length comes in chunks", () => {
   const headers: Headers = [...get, [":authority", "node"], ["host", "other"], ["te", "trailers"]];
-  expect(requestHeadOf(headers, true)).toEqual({
+  expect(toHttp1RequestHead(headers, true)).toEqual({
     text: "GET /a?b HTTP/1.0\r\nhost: node\r\ntransfer-encoding: chunked\r\n\r\n",
     length: null,
   });
-  expect(requestHeadOf([...get, ["content-length", "3"]], true)).toEqual({
+  expect(toHttp1RequestHead([...get, ["content-length", "3"]], true)).toEqual({
     text: "GET /a?b HTTP/1.0\r\ncontent-length: 3\r\n\r\n",
     length: 3,
   });
@@ -33,5 +33,5 @@ test.each<[string, Headers]>([
   ["a length that is no number", [...get, ["content-length", "-1"]]],
   ["two lengths", [...get, ["content-length", "1"], ["content-length", "2"]]],
 ])("a request with %s is malformed", (_, headers) => {
-  expect(requestHeadOf(headers, false)).toBeNull();
+  expect(toHttp1RequestHead(headers, false)).toBeNull();
 });

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
-import { clientsBehind } from "../../../node/src/http/clientAddress.ts";
+import { createClientFinder } from "../../../node/src/http/clientAddress.ts";
 import { startHttp } from "../../../node/src/http/server.ts";
 import { fixture } from "./fixture.ts";
 
-const find = clientsBehind(["10.0.0.0/8", "::1"]);
+const find = createClientFinder(["10.0.0.0/8", "::1"]);
 
 test.each([
   ["a stranger's header is ignored", "192.0.2.1", "192.0.2.9", "192.0.2.1"],

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { HttpOptions } from "../../../node/src/http/server.ts";
-import type { Service } from "../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../node/src/runtime/service.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { fixture, status } from "./fixture.ts";
 import { host, start as startWith } from "./wire.ts";
@@ -12,9 +12,9 @@ const committed = { index: 9, term: status.term, result: '200{"value":1}' };
 const canned = {
   status: () => ({ ...status, node }),
   command: async () => committed,
-} as unknown as Partial<Service>;
+} as unknown as Partial<NodeApi>;
 
-async function start(options: Partial<HttpOptions> = {}, overrides: Partial<Service> = {}) {
+async function start(options: Partial<HttpOptions> = {}, overrides: Partial<NodeApi> = {}) {
   const more = { services, origins: [listed], ...options };
   const started = await startWith({ ...canned, ...overrides }, more);
   const origin = `http://${host}:${started.server.port}`;

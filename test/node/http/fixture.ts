@@ -5,19 +5,19 @@ import { ClusterError } from "../../../node/src/errors.ts";
 import type { AppOptions } from "../../../node/src/http/routes/endpoint.ts";
 import { CallError, withCallFaults } from "../../../node/src/runtime/calls/calls.ts";
 import type { CallFault, Log } from "../../../node/src/runtime/ports.ts";
-import type { Signed } from "../../../node/src/runtime/proofs/proof.ts";
+import type { SignedStateProof } from "../../../node/src/runtime/proofs/proof.ts";
 import type { ProofFault } from "../../../node/src/runtime/proofs/proofs.ts";
 import type { Receipt } from "../../../node/src/runtime/proofs/receipt.ts";
 import type { ReceiptFault } from "../../../node/src/runtime/proofs/receipts.ts";
 import type {
   Attestation,
   LiveReport,
+  NodeApi,
   NodeStatus,
-  Service,
 } from "../../../node/src/runtime/service.ts";
 import { aliases } from "../../../node/src/services/aliases.ts";
 import { services } from "../../../node/src/services/registry.ts";
-import { bytesOf } from "../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../node/src/store/bytes.ts";
 import { certifyClient } from "../../../node/src/transport/certificate.ts";
 import { loneStore, loneUrl } from "../../support/loneStore.ts";
 
@@ -122,9 +122,9 @@ export const receipt: Receipt = {
   signatures: [],
 };
 
-export const keyProof: Signed = {
+export const keyProof: SignedStateProof = {
   proof: {
-    key: bytesOf("a"),
+    key: toBytes("a"),
     held: null,
     neighbour: null,
     siblings: [],
@@ -139,7 +139,7 @@ export const keyProof: Signed = {
   },
 };
 
-export type Asked = readonly [call: keyof Service, ...values: unknown[]];
+export type Asked = readonly [call: keyof NodeApi, ...values: unknown[]];
 export type Fixture = AppOptions & {
   readonly asked: Asked[];
   readonly counted: string[];
@@ -147,11 +147,11 @@ export type Fixture = AppOptions & {
 };
 
 /** `overrides` replace the canned answers. */
-export function fixture(overrides: Partial<Service> = {}): Fixture {
+export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
   const asked: Asked[] = [];
   const counted: string[] = [];
   const logged: string[] = [];
-  const service: Service = {
+  const service: NodeApi = {
     store: loneStore(),
     at() {
       const reason = "no service here serves anything itself";
@@ -227,7 +227,7 @@ export function fixture(overrides: Partial<Service> = {}): Fixture {
 export function failing(
   fault: CallFault | ReceiptFault | ProofFault,
   message = "as the service said",
-): Partial<Service> {
+): Partial<NodeApi> {
   const fail = () => Promise.reject(new ClusterError(fault, message));
   return { command: fail, query: fail, attestation: fail, receipt: fail, proof: fail };
 }

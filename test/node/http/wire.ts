@@ -6,7 +6,7 @@ import { onTestFinished } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
 import { type HttpOptions, startHttp } from "../../../node/src/http/server.ts";
 import type { ServerTls } from "../../../node/src/http/tls.ts";
-import type { Service } from "../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../node/src/runtime/service.ts";
 import { fixture } from "./fixture.ts";
 
 export const host = "127.0.0.1";
@@ -18,7 +18,7 @@ export function speak(how: ServerTls | null): void {
 }
 
 /** The server ends with the test. */
-export async function start(overrides: Partial<Service> = {}, options: Partial<HttpOptions> = {}) {
+export async function start(overrides: Partial<NodeApi> = {}, options: Partial<HttpOptions> = {}) {
   const parts = fixture(overrides);
   const server = await startHttp({ ...parts, host, port: 0, tls, drainMs: 2_000, ...options });
   const sockets: Socket[] = [];
@@ -81,7 +81,7 @@ export const json = "content-type: application/json";
 export function held() {
   const waiting: (() => void)[] = [];
   const arrived = Promise.withResolvers<void>();
-  const service: Partial<Service> = {
+  const service: Partial<NodeApi> = {
     command: () => {
       arrived.resolve();
       return new Promise((resolve) => {

@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import type { NoConfidence, Removal } from "../../../node/src/consensus/message.ts";
 import { type MemberId, mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { type Calls, createCalls } from "../../../node/src/runtime/calls/calls.ts";
-import { peerEventsFor } from "../../../node/src/runtime/channels.ts";
+import { createPeerEvents } from "../../../node/src/runtime/channels.ts";
 import type { MemberOptions } from "../../../node/src/runtime/memberTypes.ts";
 import type { Peers } from "../../../node/src/runtime/ports.ts";
 import type { Runner } from "../../../node/src/runtime/runner.ts";
@@ -18,7 +18,7 @@ import { dayMs, startMachine } from "./clock/machine.ts";
 const view = viewOf(rosterOfBoots([a, b, c]), 5, a);
 
 /** What a node in mandate 5 does with a vote from B. */
-type Options = Parameters<typeof peerEventsFor>[2];
+type Options = Parameters<typeof createPeerEvents>[2];
 
 async function hear(vote: NoConfidence | Removal, signer: MemberId | null) {
   const [input, refreshView] = [vi.fn(), vi.fn()];
@@ -31,7 +31,7 @@ async function hear(vote: NoConfidence | Removal, signer: MemberId | null) {
     recoverVoter: async () => signer,
   };
   const { clock } = startMachine();
-  peerEventsFor(runner, {} as Calls, {
+  createPeerEvents(runner, {} as Calls, {
     ...(options as Options),
     clock,
     peers: () => null,
@@ -80,14 +80,14 @@ test("a member that starts with a wrong clock takes the others' time as soon as 
     const replica = () => ({ view, membership, setup: { self: a } });
     const runner = { input: vi.fn(), replica } as unknown as Runner;
     const options = { hurryView: vi.fn() } as unknown as Options;
-    return peerEventsFor(runner, {} as Calls, {
+    return createPeerEvents(runner, {} as Calls, {
       ...options,
       clock,
       peers: () => ({ request }) as Peers,
     });
   }
   const [right, wrong] = [startMachine(), startMachine(-400 * dayMs)];
-  right.clock.notePendingBlock(right.time.trueMs);
+  right.clock.recordPendingBlock(right.time.trueMs);
   eventsOf(wrong, (_to, request) => eventsOf(right).request(a, request)).connected(b);
   await turn();
   expect(wrong.errorMs()).toBe(0);
@@ -100,7 +100,7 @@ test("a leader starts a round for a follower's read only if the request does not
   const calls: Partial<Calls> = { read: round };
   const { clock } = startMachine();
   const options = { ...({} as Options), clock, peers: () => null };
-  const { request } = peerEventsFor(runner as Runner, calls as Calls, options);
+  const { request } = createPeerEvents(runner as Runner, calls as Calls, options);
 
   const ready = { kind: "read-index", index: 1, term: 1 };
   expect(await request(b, { kind: "read-index", confirmedTerm: term(1) })).toEqual(ready);
@@ -112,7 +112,7 @@ test("a leader starts a round for a follower's read only if the request does not
 test("a leader limits the bytes of forwarded commands", async () => {
   const calls = createCalls({ commandMsMax: 1, readMsMax: 1, waitingMax: 4_096 }, () => 0);
   const propose = vi.fn();
-  const events = peerEventsFor({ propose } as unknown as Runner, calls, {
+  const events = createPeerEvents({ propose } as unknown as Runner, calls, {
     ...({} as Options),
     clock: startMachine().clock,
     peers: () => null,

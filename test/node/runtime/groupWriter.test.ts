@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Send, Write } from "../../../node/src/consensus/effect.ts";
 import { append, compact, logAfter, origin } from "../../../node/src/consensus/state/log.ts";
 import { createGroupWriter, heldSendsMax } from "../../../node/src/runtime/groupWriter.ts";
-import { closedFault } from "../../../node/src/storage/persistence.ts";
+import { closedError } from "../../../node/src/storage/persistence.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { b } from "../consensus/boots.ts";
 import { reportOf } from "../consensus/support.ts";
@@ -103,7 +103,7 @@ test("only the newest messages wait", async () => {
 
 test("a snapshot that is given up when the journal closes is not a defect, but any other failure is", async () => {
   const other = new Error("a defect");
-  const errors = [closedFault("data"), other];
+  const errors = [closedError("data"), other];
   const defects: unknown[] = [];
   const writer = createGroupWriter(
     {

@@ -23,7 +23,7 @@ function open() {
     uncommitted: () => log.underWay,
     isReady: () => log.isReady,
     isOverloaded: () => log.isOverloaded,
-    isWanted: (ticket) => !givenUp.has(ticket),
+    isAwaited: (ticket) => !givenUp.has(ticket),
   });
   const propose = (count: number) => {
     for (let ticket = 1; ticket <= count; ticket++) intake.propose(ticket, none);

@@ -7,7 +7,7 @@ import { boot } from "../../../node/src/consensus/state/replica.ts";
 import { createCalls } from "../../../node/src/runtime/calls/calls.ts";
 import { createPerformer, exitInvariant, exitReplaced } from "../../../node/src/runtime/perform.ts";
 import { createElectionLog } from "../../../node/src/runtime/report/electionLog.ts";
-import type { Outward } from "../../../node/src/runtime/runner.ts";
+import type { ExternalEffect } from "../../../node/src/runtime/runner.ts";
 import { createReplicated } from "../../../node/src/runtime/state/replicated.ts";
 import { storeOptions, versionRaised } from "../../support/raising.ts";
 import { recordingLog } from "../../support/recorders.ts";
@@ -43,7 +43,7 @@ function open(sign: () => Promise<string> = () => Promise.resolve(signature)) {
     onDefect: () => expect.fail(),
     onHalt: (exitCode, why) => halts.push({ exitCode, why }),
   });
-  const perform = (effect: Outward): void => performer(effect, replica);
+  const perform = (effect: ExternalEffect): void => performer(effect, replica);
   const begun = chain([
     [1, versionRaised],
     [1, { kind: "mark" }],

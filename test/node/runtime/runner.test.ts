@@ -25,7 +25,7 @@ async function runUntilWritten(replica: Replica, input: Input, isOverloaded = ()
     uncommitted: () => 0,
     isReady: () => true,
     isOverloaded,
-    isWanted: () => true,
+    isAwaited: () => true,
     clock: () => ({ monotonicMs: 0, wallMs: 0 }),
     tickMs: 2 ** 30,
     onDefect: (error) => expect.unreachable(String(error)),

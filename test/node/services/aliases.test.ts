@@ -1,6 +1,6 @@
 /** The calls to which those of earlier systems lead, depending on the request. */
 import { expect, test } from "vitest";
-import { meaningOf, translated } from "../../../node/src/framework/alias.ts";
+import { resolveAlias, translateFields } from "../../../node/src/framework/alias.ts";
 import { aliases } from "../../../node/src/services/aliases.ts";
 import { services } from "../../../node/src/services/registry.ts";
 
@@ -8,7 +8,7 @@ const calls = new Map(services.flatMap((of) => of.calls.map((call) => [call.rout
 const aliasOf = (route: string) => aliases.find((one) => one.route === route) ?? expect.fail();
 const bodyOf = (route: string, body: object) => {
   const alias = aliasOf(route);
-  return translated(alias, calls.get(meaningOf(alias, body).to)?.options.body, body);
+  return translateFields(alias, calls.get(resolveAlias(alias, body).to)?.options.body, body);
 };
 
 test("every alias points to an existing route", () => {
@@ -20,7 +20,7 @@ test("every alias points to an existing route", () => {
 
 test("each job status maps to a call, and other values are refused", () => {
   const alias = aliasOf("PUT /api/jobs/:id/status");
-  const lead = (status: unknown) => meaningOf(alias, { status, fence: 7 }).to;
+  const lead = (status: unknown) => resolveAlias(alias, { status, fence: 7 }).to;
   for (const [status, call] of [
     ...[["open", "release"] as const, ["preparing", "claim"] as const],
     ...[["submitted", "complete"] as const, ["expired", "expire"] as const],
@@ -75,7 +75,7 @@ test.each([
   [{ minVram: "much" }, "much"],
 ])("a GPU's memory may be in GB or in MB: %j", (given, minVramMb) => {
   const query = calls.get("GET /api/v1/workers")?.options.query;
-  expect(translated(aliasOf("GET /api/nodes"), query, given)).toEqual({
+  expect(translateFields(aliasOf("GET /api/nodes"), query, given)).toEqual({
     onlineOnly: true,
     minVramMb,
   });

@@ -6,7 +6,7 @@ import type {
   Consistency,
   LogRecord,
   MemberStatus,
-  Service,
+  NodeApi,
 } from "../../../node/src/runtime/service.ts";
 import { loadBuiltIn, nothingOutside } from "../../../node/src/services/load.ts";
 import { loneStore } from "../../support/loneStore.ts";
@@ -22,12 +22,12 @@ function stopClock(): void {
   onTestFinished(() => void vi.useRealTimers());
 }
 
-async function get(service: Partial<Service>, path: string, token = ""): Promise<unknown> {
+async function get(service: Partial<NodeApi>, path: string, token = ""): Promise<unknown> {
   const headers = token === "" ? {} : { authorization: `Bearer ${token}` };
   return (await createApp(fixture(service)).request(path, { headers })).json();
 }
 
-async function storeWithCounter(value: string): Promise<Service["store"]> {
+async function storeWithCounter(value: string): Promise<NodeApi["store"]> {
   const store = loneStore();
   const put = { key: base64("dstack-cluster/counter"), value: base64(value) };
   await client({ store }).ask("etcdserverpb.KV/Put", put);
@@ -37,7 +37,7 @@ async function storeWithCounter(value: string): Promise<Service["store"]> {
 test("/status of a follower names the leader and when it was last heard", async () => {
   stopClock();
   const leader = { role: "leader", lastHeardMs: 250 } as MemberStatus;
-  const follower: Partial<Service> = {
+  const follower: Partial<NodeApi> = {
     store: await storeWithCounter("7"),
     status: () => ({ ...status, role: "follower" }),
     members: () => [leader],
@@ -61,7 +61,7 @@ test("/status of a starting node has null for what it does not know", async () =
   function unavailable(): never {
     throw new CallError({ code: "node.unavailable", reason: "starting" }, "starting");
   }
-  const starting: Partial<Service> = {
+  const starting: Partial<NodeApi> = {
     store: { ...loneStore(), read: async () => unavailable() },
     status: () => ({ ...status, role: "unregistered", leader: null, members: null, quorum: null }),
     members: unavailable,
@@ -98,7 +98,7 @@ test("/status shows the counter only to callers who may read it, and never asks 
   expect((await app.request("/counter")).status).toBe(401);
 
   const levels = new Set<Consistency>();
-  const read: Service["store"]["read"] = (consistency, reader) => {
+  const read: NodeApi["store"]["read"] = (consistency, reader) => {
     levels.add(consistency);
     return store.read(consistency, reader);
   };
@@ -125,7 +125,7 @@ test("/increment has the same fields on the fast path, through the router and fo
 test("the result that members store for an increment has no added field", async () => {
   const store = loneStore();
   const results: string[] = [];
-  const command: Service["command"] = async (request) => {
+  const command: NodeApi["command"] = async (request) => {
     const placed = await store.carryOut(request, { aborted: false });
     results.push(placed.result);
     return placed;

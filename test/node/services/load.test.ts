@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { keysThatAre } from "../../../node/src/framework/command.ts";
+import { listKeysWithOption } from "../../../node/src/framework/command.ts";
 import {
   loadBuiltIn,
   nothingOutside,
@@ -15,8 +15,8 @@ test.each([...names.map((name) => [[name]]), [names]])(
   async (off) => {
     const left = await loadBuiltIn(nothingOutside, off);
     expect(left.filter(({ name }) => off.includes(name))).toEqual([]);
-    const guarded = keysThatAre("guarded", left);
-    const open = keysThatAre("guarded", services).filter(
+    const guarded = listKeysWithOption("guarded", left);
+    const open = listKeysWithOption("guarded", services).filter(
       ({ from }) => !guarded.some((keys) => isWithin(from, keys)),
     );
     expect(open).toEqual([]);

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { callOf, readResult, requestFor } from "../../../node/src/framework/command.ts";
+import { readResult, toCallCommand, toRequest } from "../../../node/src/framework/command.ts";
 import { addressOf, signCall } from "../../../node/src/services/signed.ts";
 import { workers } from "../../../node/src/services/workers/index.ts";
 import { loneCluster, loneStore } from "../../support/loneStore.ts";
@@ -160,8 +160,8 @@ test("a workload that the contract no longer lists verifies no worker, even with
   const store = loneStore({ rootPassword: "", contractRoles: (name) => roles.get(name) ?? [] });
   const verifiedAt = async (nonce: number) => {
     const body = signCall(ann, loneCluster, { route: registration, body: { capabilities }, nonce });
-    const command = callOf(registration, { params: {}, query: null, body });
-    const request = requestFor(workers, command, { caller: workload, idempotencyKey: null });
+    const command = toCallCommand(registration, { params: {}, query: null, body });
+    const request = toRequest(workers, command, { caller: workload, idempotencyKey: null });
     const { result } = await store.carryOut(request, new AbortController().signal);
     return (JSON.parse(readResult(result).body) as { verified: boolean }).verified;
   };

@@ -2,15 +2,15 @@ import { expect, test } from "vitest";
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import { bootKey } from "../../../node/src/consensus/state/ids.ts";
 import { noMembership } from "../../../node/src/consensus/state/membership.ts";
-import { rosterOf } from "../../../node/src/consensus/state/roster.ts";
-import { bootForStreams } from "../../../node/src/startup/streams.ts";
+import { createRoster } from "../../../node/src/consensus/state/roster.ts";
+import { findBootForStreams } from "../../../node/src/startup/streams.ts";
 import { alice, bob, digest } from "../transport/support.ts";
 
 const [registered, newer] = [bootKey("01".repeat(32)), bootKey("02".repeat(32))];
 const view: ContractView = {
   mandate: 1 as ContractView["mandate"],
   leader: alice,
-  roster: rosterOf([{ slot: 0, id: alice, bootKey: registered }], digest),
+  roster: createRoster([{ slot: 0, id: alice, bootKey: registered }], digest),
   genesisSize: 1,
   coldMandate: 0 as ContractView["mandate"],
   beginnings: [],
@@ -24,15 +24,15 @@ const replica = { view, membership: noMembership, refused: new Set<typeof newer>
 const naming = (id: typeof alice) => ({ ...noMembership, valid: new Map([[id, newer]]) });
 
 test("streams go to the boot named in the log, or else to the one in the contract", () => {
-  expect(bootForStreams(replica, alice)).toBe(registered);
-  expect(bootForStreams({ ...replica, membership: naming(alice) }, alice)).toBe(newer);
+  expect(findBootForStreams(replica, alice)).toBe(registered);
+  expect(findBootForStreams({ ...replica, membership: naming(alice) }, alice)).toBe(newer);
 });
 
 test("pending, removed, revoked and refused nodes get no streams", () => {
   expect([
-    bootForStreams(replica, bob),
-    bootForStreams({ ...replica, membership: naming(bob) }, bob),
-    bootForStreams({ ...replica, view: { ...view, revoked: [alice] } }, alice),
-    bootForStreams({ ...replica, refused: new Set([registered]) }, alice),
+    findBootForStreams(replica, bob),
+    findBootForStreams({ ...replica, membership: naming(bob) }, bob),
+    findBootForStreams({ ...replica, view: { ...view, revoked: [alice] } }, alice),
+    findBootForStreams({ ...replica, refused: new Set([registered]) }, alice),
   ]).toEqual([null, null, null, null]);
 });

@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
-import { clusterVersionIn, raiseRequest } from "../../../node/src/stateMachine/clusterVersion.ts";
+import {
+  encodeRaiseVersion,
+  readClusterVersion,
+} from "../../../node/src/stateMachine/clusterVersion.ts";
 import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
 import {
   createStateMachine,
@@ -26,13 +29,13 @@ test("entries name their author from the one on that raised the version", () => 
   const before = proposed(leader, byAda, 1);
   expect(kindsIn(before.payload)).toEqual(["put"]);
   follower.apply(before);
-  const raised = proposed(leader, raiseRequest(2), 2);
+  const raised = proposed(leader, encodeRaiseVersion(2), 2);
   // Carried out one after another, before any of them is committed.
   const after = proposed(leader, byAda, 3);
   expect(kindsIn(after.payload)).toEqual(["put", "author"]);
   expect(kindsIn(proposed(leader, encodeIncrement(1, null), 4).payload)).toEqual(["put"]);
   for (const entry of [before, raised, after]) leader.apply(entry);
-  expect(clusterVersionIn(leader.store())).toBe(2);
+  expect(readClusterVersion(leader.store())).toBe(2);
   expect(() => follower.apply(raised)).toThrow(
     "the cluster's version is 2, and this program knows those up to 1",
   );
@@ -41,12 +44,12 @@ test("entries name their author from the one on that raised the version", () => 
 test("it never goes down again, and a snapshot of it is for who knows it", () => {
   const leader = newer();
   for (const [at, version] of [2, 1].entries()) {
-    leader.apply(proposed(leader, raiseRequest(version), at + 1));
+    leader.apply(proposed(leader, encodeRaiseVersion(version), at + 1));
   }
-  expect(clusterVersionIn(leader.store())).toBe(2);
+  expect(readClusterVersion(leader.store())).toBe(2);
   const snapshot = finish(leader.capture());
   expect(() => finish(older().restore(snapshot, 2))).toThrow("start this member with the release");
   const next = newer();
   expect(finish(next.restore(snapshot, 2))).toBe(true);
-  expect(clusterVersionIn(next.store())).toBe(2);
+  expect(readClusterVersion(next.store())).toBe(2);
 });

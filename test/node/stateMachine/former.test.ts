@@ -1,8 +1,8 @@
 /** What version 0.1 wrote, byte for byte. A cluster that ran it continues from there. */
 import { expect, test } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
-import { raiseRequest } from "../../../node/src/stateMachine/clusterVersion.ts";
-import { counterKey, countOf } from "../../../node/src/stateMachine/counter.ts";
+import { encodeRaiseVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
+import { counterKey, parseCount } from "../../../node/src/stateMachine/counter.ts";
 import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
 import {
   createStateMachine,
@@ -33,7 +33,7 @@ const snapshot = bytesOf(
 );
 
 const counted = (machine: StateMachine) =>
-  countOf(versionAt(machine.store().data, counterKey, machine.committed().data)?.value ?? null);
+  parseCount(versionAt(machine.store().data, counterKey, machine.committed().data)?.value ?? null);
 
 /** One member has the whole log, the other a snapshot and the entries after it. */
 function upgraded(): readonly [StateMachine, StateMachine] {
@@ -68,13 +68,13 @@ test("the cluster goes on with its counter and its idempotency keys", () => {
   expect(asked(1, null, 7)).toMatchObject({ kind: "applied", result: String(8 + 2 ** 31 - 1) });
   expect(finish(follower.hash())).toBe(finish(leader.hash()));
   const place = { index: 8, term: term(2), timeMs: 8 };
-  leader.apply({ ...place, payload: payloadOf(leader.propose(raiseRequest(2), place)) });
+  leader.apply({ ...place, payload: payloadOf(leader.propose(encodeRaiseVersion(2), place)) });
   expect(leader.isComparable()).toBe(true);
 });
 
 test("what is not committed yet counts too, for whoever has lost most disks", () => {
   const machine = createStateMachine(storeOptions);
-  const seen = machine.foresee(log, ({ data }) => versionAt(data, counterKey, 9)?.value);
+  const seen = machine.readWithEntries(log, ({ data }) => versionAt(data, counterKey, 9)?.value);
   expect(seen).toBe(String(7 + 2 ** 31 - 1));
   expect(counted(machine)).toBe(0);
 });

@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
-import { sizeOf } from "../../../node/src/runtime/state/replicated.ts";
-import { raiseRequest, withManifests } from "../../../node/src/stateMachine/clusterVersion.ts";
-import { bytesOf } from "../../../node/src/store/bytes.ts";
+import { measureStoreSize } from "../../../node/src/runtime/state/replicated.ts";
+import {
+  encodeRaiseVersion,
+  manifestsVersion,
+} from "../../../node/src/stateMachine/clusterVersion.ts";
+import { toBytes } from "../../../node/src/store/bytes.ts";
 import {
   deletionOf,
   makeValue,
@@ -26,16 +29,16 @@ test("values in files count towards the disk quota, and deleting them makes room
   const quota = { quotaBytes: 50_000, diskQuotaBytes: 200_000 };
   const member = await openMember({ quota });
   expect(await fill(member)).toBe(20);
-  const size = sizeOf(member.machine.store(), quota);
+  const size = measureStoreSize(member.machine.store(), quota);
   expect([size.isFull, size.held > size.quotaBytes]).toEqual([true, true]);
-  await member.transact({ success: [deletionOf("k", { range_end: bytesOf("l") })] });
+  await member.transact({ success: [deletionOf("k", { range_end: toBytes("l") })] });
   expect(await fill(member, "m")).toBe(20);
 });
 
 test("values count as memory until the cluster's snapshots are manifests", async () => {
-  const member = await openMember({ quota: { quotaBytes: 50_000 }, version: withManifests - 1 });
+  const member = await openMember({ quota: { quotaBytes: 50_000 }, version: manifestsVersion - 1 });
   expect(await fill(member)).toBe(5);
-  await member.execute(raiseRequest(withManifests));
+  await member.execute(encodeRaiseVersion(manifestsVersion));
   expect(await fill(member)).toBe(100);
 });
 
@@ -51,7 +54,7 @@ test("with full disks, deleted values are compacted although puts are refused", 
   for (let at = 0; at < 9; at += 1) await member.put(`k${at}`, makeValue("v", 1_000_000));
   areFull = true;
   expect(await fill(member)).toBe(0);
-  await member.transact({ success: [deletionOf("k", { range_end: bytesOf("l") })] });
+  await member.transact({ success: [deletionOf("k", { range_end: toBytes("l") })] });
   let accepted = 0;
   for (let attempt = 0; attempt < 10; attempt += 1) accepted += await fill(member);
   expect(accepted).toBe(1);

@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
-import { raiseRequest, withOwnKeys } from "../../../node/src/stateMachine/clusterVersion.ts";
-import { counterKey, countOf } from "../../../node/src/stateMachine/counter.ts";
+import {
+  encodeRaiseVersion,
+  perCallerKeysVersion,
+} from "../../../node/src/stateMachine/clusterVersion.ts";
+import { counterKey, parseCount } from "../../../node/src/stateMachine/counter.ts";
 import type { Handler } from "../../../node/src/stateMachine/handlerTypes.ts";
 import { encodeIncrement, encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import {
@@ -15,7 +18,7 @@ import { payloadOf, storeOptions } from "../../support/raising.ts";
 
 const machine = () => createStateMachine(storeOptions);
 const count = (of: StateMachine, revision = of.committed().data) =>
-  countOf(versionAt(of.store().data, counterKey, revision)?.value ?? null);
+  parseCount(versionAt(of.store().data, counterKey, revision)?.value ?? null);
 
 /** Carried out by this leader, but not committed yet. */
 function proposed(
@@ -121,7 +124,7 @@ test("two callers have a key each, and what was written before that counts for b
   const asked = (caller: string | null, key: string, index: number) =>
     leader.apply(proposed(leader, encodeIncrement(5, key, caller), index));
   expect(asked("anna", "old", 1)).toMatchObject({ result: "5" });
-  leader.apply(proposed(leader, raiseRequest(withOwnKeys), 2));
+  leader.apply(proposed(leader, encodeRaiseVersion(perCallerKeysVersion), 2));
   expect(asked("anna", "old", 3)).toMatchObject({ result: "5" });
   const annas = asked("anna", "order-17", 4);
   expect(annas).toMatchObject({ result: "10" });
@@ -208,9 +211,14 @@ test("a member that goes on from a snapshot is equal to the others, also beside 
 test("what is not committed can be looked at, and is gone again afterwards", () => {
   const [leader, follower] = [machine(), machine()];
   const entries = [1, 2].map((by) => proposed(leader, raise(by), by));
-  const seen = follower.foresee(entries, ({ data }) => versionAt(data, counterKey, 99)?.value);
+  const seen = follower.readWithEntries(
+    entries,
+    ({ data }) => versionAt(data, counterKey, 99)?.value,
+  );
   expect(seen).toBe("3");
-  expect(leader.foresee(entries, ({ data }) => versionAt(data, counterKey, 99)?.value)).toBe("3");
+  expect(
+    leader.readWithEntries(entries, ({ data }) => versionAt(data, counterKey, 99)?.value),
+  ).toBe("3");
   expect([count(follower), follower.store().data.revision]).toEqual([0, 1]);
 });
 
@@ -221,7 +229,7 @@ test("what is not committed is gone again also after a look at it that failed", 
   const failing = () => {
     throw new Error("a slip");
   };
-  expect(() => follower.foresee(entries.slice(1), failing)).toThrow("a slip");
+  expect(() => follower.readWithEntries(entries.slice(1), failing)).toThrow("a slip");
   for (const entry of entries.slice(1)) for (const each of [leader, follower]) each.apply(entry);
   expect(finish(follower.hash())).toBe(finish(leader.hash()));
   expect(follower.store().data.changes.end).toBe(3);

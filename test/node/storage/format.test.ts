@@ -31,7 +31,7 @@ test.for([
 
     await expect(openNoting(directory)).rejects.toMatchObject({
       message: expect.stringContaining(
-        `${path} has format version ${version}, and this release goes on with version 4 only: `,
+        `${path} has format version ${version}, and this release supports version 4 only: `,
       ),
       fault: { code: "storage.versionUnknown", version, versionSupported: 4 },
     });

@@ -4,12 +4,12 @@ import { encodeSegmentHeader, readSegmentHeader } from "../../../node/src/storag
 import {
   checkFrame,
   encodeFrame,
-  findFrameBehind,
+  findNextFrame,
   frameBytes,
   frameHeaderBytes,
-  groupsWithin,
   readRuns,
   sealFrame,
+  splitIntoFrames,
 } from "../../../node/src/storage/frame.ts";
 import { entriesAfter, firstEntries } from "./sample.ts";
 
@@ -72,8 +72,8 @@ test("a frame that is cut short anywhere is none", () => {
 test("a frame of another segment, in a payload for one, is no frame here", () => {
   const foreign = frameOf([{ after: 0, entries: firstEntries(2) }]);
   const around = Buffer.concat([Buffer.alloc(9, 1), foreign, Buffer.alloc(9, 1)]);
-  expect(findFrameBehind(around, 0, marker)).not.toBeNull();
-  expect(findFrameBehind(around, 0, marker + 1)).toBeNull();
+  expect(findNextFrame(around, 0, marker)).not.toBeNull();
+  expect(findNextFrame(around, 0, marker + 1)).toBeNull();
 });
 
 test("bytes that are no runs of entries are refused, never misread", () => {
@@ -102,7 +102,7 @@ test("groups hold the same runs, and no more bytes than they may", () => {
           before === undefined ? firstEntries(count) : entriesAfter(before, count, "a", bytes);
         return { after, entries };
       });
-      const groups = groupsWithin(runs, bytesMax);
+      const groups = splitIntoFrames(runs, bytesMax);
       for (const group of groups) {
         const full = group.filter(({ entries }) => entries.length > 0);
         const held = full.reduce((sum, { entries }) => sum + entries.length, 0);

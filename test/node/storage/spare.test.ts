@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { realDisk } from "../../../node/src/storage/disk.ts";
-import { spareSegment } from "../../../node/src/storage/spare.ts";
+import { createSpareSegment } from "../../../node/src/storage/spare.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { faultyDisk } from "./faultyDisk.ts";
 
@@ -11,7 +11,7 @@ const sizeBytes = 1_048_576 + 5;
 test("a spare segment is written in two pieces while entries wait, and in small ones otherwise", async () => {
   const disk = faultyDisk(realDisk("none"));
   const path = join(temporaryFolder(), "spare");
-  const spare = spareSegment(disk, path, sizeBytes);
+  const spare = createSpareSegment(disk, path, sizeBytes);
 
   await (await spare.take()).close();
   expect(disk.writes).toHaveLength(2);

@@ -14,8 +14,8 @@ function pacedDisk() {
     write(takesMs: number): number {
       const [startedMs, blocks] = [nowMs, pace.mayBlock(100)];
       nowMs += takesMs;
-      if (blocks) pace.noteOnEventLoop(startedMs);
-      else pace.noteInPool(startedMs, 100);
+      if (blocks) pace.recordEventLoopWrite(startedMs);
+      else pace.recordPoolWrite(startedMs, 100);
       return blocks ? takesMs : 0;
     },
   };

@@ -5,7 +5,7 @@ import {
   changeAt,
   forgetFirst,
   noChanges,
-  takeLast,
+  removeLast,
 } from "../../../node/src/store/changes.ts";
 
 const steps = fc.array(
@@ -25,7 +25,7 @@ test("changes are what an array holds that is pushed to, popped and shifted, ove
           if (step === "add") {
             next += 1;
             add(changes, next);
-          } else if (step === "takeLast") takeLast(changes);
+          } else if (step === "takeLast") removeLast(changes);
           else forgetFirst(changes);
         }
         if (step === "add") expected = [...expected, ...range(next - count + 1, next)];

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOf, type Interval, noBytes } from "../../../node/src/store/bytes.ts";
+import { type Interval, noBytes, toBytes } from "../../../node/src/store/bytes.ts";
 import { countSomeKeys } from "../../../node/src/store/keyCount.ts";
 import {
   compactTo,
@@ -14,7 +14,7 @@ import {
 } from "../../../node/src/store/keyspace.ts";
 
 const keysMax = 8_000;
-const keyOf = (at: number) => bytesOf(String(at).padStart(5, "0"));
+const keyOf = (at: number) => toBytes(String(at).padStart(5, "0"));
 const everything: Interval = { from: noBytes, to: null };
 
 const place = fc.nat(keysMax);

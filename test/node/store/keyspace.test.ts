@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOf, noBytes, only, startingWith } from "../../../node/src/store/bytes.ts";
+import { noBytes, prefixInterval, singleKey, toBytes } from "../../../node/src/store/bytes.ts";
 import {
   changesAfter,
   compactTo,
@@ -8,8 +8,8 @@ import {
   emptyKeyspace,
   firstRevision,
   type Keyspace,
-  lay,
   put,
+  setBaseVersion,
   undoAfter,
   versionAt,
   visitKeys,
@@ -51,11 +51,11 @@ test("every revision that is not compacted reads as it was, whatever came after 
         const next = space.revision + 1;
         const before = new Map(plain[space.revision]);
         if (each.kind === "put") {
-          const written = { key: bytesOf(each.key), value: bytesOf(each.value) };
+          const written = { key: toBytes(each.key), value: toBytes(each.value) };
           put(space, { ...written, lease: noBytes, salt: noBytes }, next);
           before.set(each.key, each.value);
         } else if (each.kind === "delete") {
-          const interval = { from: bytesOf(each.from), to: bytesOf(each.to) };
+          const interval = { from: toBytes(each.from), to: toBytes(each.to) };
           deleteKeys(space, interval, next);
           for (const one of [...before.keys()]) {
             if (one >= each.from && one < each.to) before.delete(one);
@@ -84,7 +84,7 @@ test("every revision that is not compacted reads as it was, whatever came after 
       // Nothing is left of deleted keys.
       expect(space.newest.size).toBe(plain[space.revision]?.length);
       const anew = emptyKeyspace();
-      for (const run of space.newest.runs) for (const version of run) lay(anew, version);
+      for (const run of space.newest.runs) for (const version of run) setBaseVersion(anew, version);
       expect([space.bytes, space.historyBytes]).toEqual([anew.bytes, 0]);
     }),
   );
@@ -93,12 +93,12 @@ test("every revision that is not compacted reads as it was, whatever came after 
 test("versions count as etcd's do, and begin anew after a deletion", () => {
   const space = emptyKeyspace();
   const write = (revision: number) =>
-    put(space, { key: bytesOf("a"), value: noBytes, lease: noBytes, salt: noBytes }, revision);
+    put(space, { key: toBytes("a"), value: noBytes, lease: noBytes, salt: noBytes }, revision);
   write(2);
   expect(write(3)).toMatchObject({ createRevision: 2, modRevision: 3, version: 2 });
-  deleteKeys(space, only(bytesOf("a")), 4);
+  deleteKeys(space, singleKey(toBytes("a")), 4);
   expect(write(5)).toMatchObject({ createRevision: 5, modRevision: 5, version: 1 });
-  expect(versionAt(space, bytesOf("a"), 4)).toBeNull();
+  expect(versionAt(space, toBytes("a"), 4)).toBeNull();
   expect([...changesAfter(space, 3)].map(({ modRevision }) => modRevision)).toEqual([4, 5]);
 });
 
@@ -106,14 +106,14 @@ test("keys in order or not, ten thousand of them stand in order", () => {
   const space = emptyKeyspace();
   const names = Array.from({ length: 10_000 }, (_, at) => String((at * 7_919) % 10_007));
   for (const [at, name] of names.entries()) {
-    const written = { key: bytesOf(name), value: noBytes, lease: noBytes, salt: noBytes };
+    const written = { key: toBytes(name), value: noBytes, lease: noBytes, salt: noBytes };
     put(space, written, at + 2);
   }
   expect(held(space, space.revision).map(([name]) => name)).toEqual([...new Set(names)].sort());
 });
 
 test("a prefix ends where no key can begin with it any more", () => {
-  expect(startingWith(bytesOf("ab"))).toEqual({ from: "ab", to: "ac" });
-  expect(startingWith(bytesOf("a\xff"))).toEqual({ from: "a\xff", to: "b" });
-  expect(startingWith(bytesOf("\xff\xff"))).toEqual({ from: "\xff\xff", to: null });
+  expect(prefixInterval(toBytes("ab"))).toEqual({ from: "ab", to: "ac" });
+  expect(prefixInterval(toBytes("a\xff"))).toEqual({ from: "a\xff", to: "b" });
+  expect(prefixInterval(toBytes("\xff\xff"))).toEqual({ from: "\xff\xff", to: null });
 });

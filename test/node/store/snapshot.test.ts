@@ -1,17 +1,22 @@
 import { expect, test } from "vitest";
 import { sha256Bytes } from "../../../node/src/storage/digest.ts";
-import { bytesOf, noBytes } from "../../../node/src/store/bytes.ts";
+import { noBytes, toBytes } from "../../../node/src/store/bytes.ts";
 import { decodeStore, encodeStore, recordsAt } from "../../../node/src/store/snapshot.ts";
-import { createStateHasher, hasherOf } from "../../../node/src/store/stateHash.ts";
+import { createHasherForStore, createStateHasher } from "../../../node/src/store/stateHash.ts";
 import { finish, type Steps } from "../../../node/src/store/steps.ts";
-import { applyWrite, emptyStore, momentOf, type Store } from "../../../node/src/store/store.ts";
+import {
+  applyWrite,
+  currentMoment,
+  emptyStore,
+  type Store,
+} from "../../../node/src/store/store.ts";
 
 const hasher = () => createStateHasher(sha256Bytes);
 
 function put(store: Store, key: string, value: string) {
   const rest = { space: "data", lease: noBytes, salt: noBytes } as const;
-  const write = { kind: "put", ...rest, key: bytesOf(key), value: bytesOf(value) } as const;
-  return applyWrite(store, write, momentOf(store));
+  const write = { kind: "put", ...rest, key: toBytes(key), value: toBytes(value) } as const;
+  return applyWrite(store, write, currentMoment(store));
 }
 
 function stepsIn(steps: Steps<unknown>): number {
@@ -23,13 +28,13 @@ function stepsIn(steps: Steps<unknown>): number {
 test("of large records a step writes and reads few", () => {
   const store = emptyStore();
   for (let at = 0; at < 5; at += 1) put(store, `k${at}`, "x".repeat(1_048_576));
-  expect(stepsIn(encodeStore(store, momentOf(store)))).toBe(9);
-  expect(stepsIn(decodeStore(finish(encodeStore(store, momentOf(store)))))).toBe(5);
+  expect(stepsIn(encodeStore(store, currentMoment(store)))).toBe(9);
+  expect(stepsIn(decodeStore(finish(encodeStore(store, currentMoment(store)))))).toBe(5);
 });
 
 test("keys that held nothing then are passed a few at a time", () => {
   const store = emptyStore();
-  const before = momentOf(store).data;
+  const before = currentMoment(store).data;
   for (let at = 0; at < 1_000; at += 1) put(store, `k${at}`, "x");
   expect([...recordsAt(store.data, before)]).toEqual([null, null, null, null]);
 });
@@ -38,7 +43,7 @@ test("one large value among many small ones makes no more room than they need", 
   const store = emptyStore();
   put(store, "!", "x".repeat(5_000_000));
   for (let at = 0; at < 5_000; at += 1) put(store, `k${at}`, "x");
-  const state = finish(encodeStore(store, momentOf(store)));
+  const state = finish(encodeStore(store, currentMoment(store)));
   expect(state.buffer.byteLength).toBeLessThan(1.5 * state.length);
 });
 
@@ -50,13 +55,13 @@ test("what is written meanwhile is in neither the snapshot nor its hash", () => 
     }
   };
   write(0, 1_000, "before");
-  const moment = momentOf(store);
+  const moment = currentMoment(store);
   const [encoding, hashing] = [encodeStore(store, moment), hashes.hash(moment)];
   for (const steps of [encoding, hashing]) steps.next();
   write(500, 400, "after");
   const restored = finish(decodeStore(finish(encoding))) ?? expect.fail();
-  expect(momentOf(restored)).toEqual(moment);
+  expect(currentMoment(restored)).toEqual(moment);
   const hash = finish(hashing);
-  expect(finish(finish(hasherOf(restored, sha256Bytes)).hash(moment))).toBe(hash);
-  expect(finish(hashes.hash(momentOf(store)))).not.toBe(hash);
+  expect(finish(finish(createHasherForStore(restored, sha256Bytes)).hash(moment))).toBe(hash);
+  expect(finish(hashes.hash(currentMoment(store)))).not.toBe(hash);
 });

@@ -1,40 +1,40 @@
 import { expect, test } from "vitest";
 import { makeSalt, sha256Bytes } from "../../../node/src/storage/digest.ts";
-import { type Bytes, bytesOf, noBytes } from "../../../node/src/store/bytes.ts";
+import { type Bytes, noBytes, toBytes } from "../../../node/src/store/bytes.ts";
 import { put, versionAt } from "../../../node/src/store/keyspace.ts";
 import {
   createStateHasher,
-  type Held,
+  type ProvenValue,
   type StateProof,
-  stateHashOf,
+  stateHashFromProof,
 } from "../../../node/src/store/stateHash.ts";
 import { finish } from "../../../node/src/store/steps.ts";
-import { emptyStore, momentOf } from "../../../node/src/store/store.ts";
+import { currentMoment, emptyStore } from "../../../node/src/store/store.ts";
 import type { SpaceName } from "../../../node/src/store/writes.ts";
 
-const lease = bytesOf("\0\0\0\0\0\0\0\x07");
+const lease = toBytes("\0\0\0\0\0\0\0\x07");
 
 function filled(count: number) {
   const store = emptyStore();
   const hasher = createStateHasher(sha256Bytes);
   const write = (space: SpaceName, key: string, value: string) => {
-    const written = { key: bytesOf(key), value: bytesOf(value), lease, salt: makeSalt() };
+    const written = { key: toBytes(key), value: toBytes(value), lease, salt: makeSalt() };
     hasher.note(space, put(store[space], written, store[space].revision + 1));
   };
   for (let at = 0; at < count; at += 1) write("data", `key ${at}`, `value ${at}`);
   write("system", "secret", "1");
   const prove = (key: string) => {
     const at = hasher.hashedAt();
-    return at && hasher.prove(bytesOf(key), versionAt(store.data, bytesOf(key), at.data));
+    return at && hasher.prove(toBytes(key), versionAt(store.data, toBytes(key), at.data));
   };
-  const steps = () => hasher.hash(momentOf(store));
+  const steps = () => hasher.hash(currentMoment(store));
   return { write, prove, steps, hash: () => finish(steps()) };
 }
 
 const state = filled(50);
 const stateHash = state.hash();
 const proofOf = (key: string): StateProof => state.prove(key)?.proof ?? expect.fail();
-const hashOf = (proof: StateProof) => stateHashOf(proof, sha256Bytes);
+const hashOf = (proof: StateProof) => stateHashFromProof(proof, sha256Bytes);
 
 test("what each key holds is shown by the state's hash, and that others hold nothing", () => {
   for (let at = 0; at < 60; at += 1) {
@@ -62,8 +62,8 @@ test("of the cluster's own keys nothing is shown", () => {
 test("in an empty state every key holds nothing", () => {
   const hasher = createStateHasher(sha256Bytes);
   expect(hasher.hashedAt()).toBeNull();
-  const hash = finish(hasher.hash(momentOf(emptyStore())));
-  const { proof } = hasher.prove(bytesOf("a"), null) ?? expect.fail();
+  const hash = finish(hasher.hash(currentMoment(emptyStore())));
+  const { proof } = hasher.prove(toBytes("a"), null) ?? expect.fail();
   expect(proof).toMatchObject({ siblings: [], neighbour: null });
   expect(hashOf(proof)).toBe(hash);
 });
@@ -85,19 +85,19 @@ test("a proof is of the last hash until the next one is being made", () => {
 });
 
 const [present, absent] = [proofOf("key 7"), proofOf("key 51")];
-const held: Held = present.held ?? expect.fail();
+const held: ProvenValue = present.held ?? expect.fail();
 const salted = held.salt + held.value;
 const cutAt = (length: number) => ({
   ...held,
-  salt: bytesOf(salted.slice(0, length)),
-  value: bytesOf(salted.slice(length)),
+  salt: toBytes(salted.slice(0, length)),
+  value: toBytes(salted.slice(length)),
 });
-const other: Bytes = bytesOf("key 8");
+const other: Bytes = toBytes("key 8");
 
 test.each<readonly [forgery: string, proof: StateProof]>([
   ["another key", { ...present, key: other }],
   ["another key's absence", { ...absent, key: other }],
-  ["another value", { ...present, held: { ...held, value: bytesOf("value 8") } }],
+  ["another value", { ...present, held: { ...held, value: toBytes("value 8") } }],
   ["another revision of the key", { ...present, held: { ...held, modRevision: 8 } }],
   ["another lease", { ...present, held: { ...held, lease: noBytes } }],
   ["another revision", { ...present, revision: present.revision + 1 }],

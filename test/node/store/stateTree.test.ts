@@ -16,8 +16,8 @@ type LeafChange = { readonly keyHash: string; readonly recordHash: string | null
 
 function treeOf(sha256: Sha256) {
   const tree = createStateTree<LeafChange>(sha256, {
-    keyHashOf: (item) => item.keyHash,
-    recordHashOf: (item) => item.recordHash ?? expect.fail(),
+    hashKey: (item) => item.keyHash,
+    hashRecord: (item) => item.recordHash ?? expect.fail(),
     isSameKey: (a, b) => a.keyHash === b.keyHash,
   });
   return {

@@ -2,18 +2,18 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { openPartOf } from "../../../node/src/consensus/state/entry.ts";
 import { makeSalt, sha256Bytes } from "../../../node/src/storage/digest.ts";
-import { bytesOf } from "../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../node/src/store/bytes.ts";
 import {
   decodeOpenWrites,
   decodeWrites,
   encodeWrites,
-  hasItsValues,
-  sealedIn,
+  readSealedValues,
+  valuesMatchHashes,
   type Write,
   withoutValues,
 } from "../../../node/src/store/writes.ts";
 
-const bytes = fc.uint8Array({ maxLength: 20 }).map((each) => bytesOf(String.fromCharCode(...each)));
+const bytes = fc.uint8Array({ maxLength: 20 }).map((each) => toBytes(String.fromCharCode(...each)));
 const space = fc.constantFrom("data" as const, "system" as const);
 const write: fc.Arbitrary<Write> = fc.oneof(
   fc.record({
@@ -21,7 +21,7 @@ const write: fc.Arbitrary<Write> = fc.oneof(
     space,
     key: bytes,
     value: bytes,
-    lease: fc.constantFrom(bytesOf(""), bytesOf("12345678")),
+    lease: fc.constantFrom(toBytes(""), toBytes("12345678")),
     salt: fc.constant(0).map(makeSalt),
   }),
   fc.record({ kind: fc.constant("delete" as const), space, from: bytes, to: fc.option(bytes) }),
@@ -44,9 +44,9 @@ test("writes are read as they were written", () => {
 const secret: Write = {
   kind: "put",
   space: "data",
-  key: bytesOf("password"),
-  lease: bytesOf(""),
-  value: bytesOf("correct horse"),
+  key: toBytes("password"),
+  lease: toBytes(""),
+  value: toBytes("correct horse"),
   salt: makeSalt(),
 };
 
@@ -59,24 +59,24 @@ test("the open part tells which keys were written, and nothing of their values",
   expect(Buffer.from(open).toString("latin1")).toContain("password");
   expect(Buffer.from(open).toString("latin1")).not.toContain("horse");
   expect(decodeOpenWrites(open)).toMatchObject([{ kind: "put", key: "password" }]);
-  expect(sealedIn(open)).toEqual([]);
+  expect(readSealedValues(open)).toEqual([]);
   // Hashes do not show that two values are equal.
   expect(openPartOf(again)).not.toEqual(open);
 });
 
 test("values can be left out one by one, and the rest still be checked", () => {
-  const writes = [secret, { ...secret, key: bytesOf("name"), value: bytesOf("ada") }];
+  const writes = [secret, { ...secret, key: toBytes("name"), value: toBytes("ada") }];
   const payload = encodeWrites(writes, sha256Bytes);
   const shown = withoutValues(payload, (each) => each.kind === "put" && each.key === "name");
-  expect(sealedIn(shown).map((one) => one?.value ?? null)).toEqual([null, "ada"]);
+  expect(readSealedValues(shown).map((one) => one?.value ?? null)).toEqual([null, "ada"]);
   expect(openPartOf(shown)).toEqual(openPartOf(payload));
-  expect(hasItsValues(shown, sha256Bytes)).toBe(true);
+  expect(valuesMatchHashes(shown, sha256Bytes)).toBe(true);
   shown[shown.length - 1] = 0;
-  expect(hasItsValues(shown, sha256Bytes)).toBe(false);
+  expect(valuesMatchHashes(shown, sha256Bytes)).toBe(false);
 });
 
 test("a value neither lends bytes to its salt nor takes some from it", () => {
-  const amount = { ...secret, value: bytesOf("1000000") };
+  const amount = { ...secret, value: toBytes("1000000") };
   const payload = encodeWrites([amount], sha256Bytes);
   const salted = amount.salt + amount.value;
   for (const cut of [0, 15, 17, 22]) {
@@ -86,10 +86,10 @@ test("a value neither lends bytes to its salt nor takes some from it", () => {
     moved.write(salted.slice(0, cut), sealed + 4, "latin1");
     moved.writeUInt32BE(salted.length - cut, sealed + 4 + cut);
     moved.write(salted.slice(cut), sealed + 8 + cut, "latin1");
-    expect(hasItsValues(moved, sha256Bytes)).toBe(false);
+    expect(valuesMatchHashes(moved, sha256Bytes)).toBe(false);
     expect(() => decodeWrites(moved, sha256Bytes)).toThrow("not the one that its entry");
   }
-  expect(hasItsValues(payload, sha256Bytes)).toBe(true);
+  expect(valuesMatchHashes(payload, sha256Bytes)).toBe(true);
 });
 
 test("a value that was changed is found out by its hash", () => {

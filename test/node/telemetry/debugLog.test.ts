@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { startHttp } from "../../../node/src/http/server.ts";
-import { loggingCalls, loggingCounts } from "../../../node/src/telemetry/debugLog.ts";
+import { withCallLogging, withCountLogging } from "../../../node/src/telemetry/debugLog.ts";
 import { createLogger } from "../../../node/src/telemetry/logger.ts";
 import { fixture } from "../http/fixture.ts";
 
@@ -10,8 +10,8 @@ test("debug lines cover each call and command, and contain no key, value or toke
   const parts = fixture();
   const http = await startHttp({
     ...parts,
-    service: loggingCalls(parts.service, log),
-    count: loggingCounts(parts.count, log),
+    service: withCallLogging(parts.service, log),
+    count: withCountLogging(parts.count, log),
     log,
     logsRequests: true,
     host: "127.0.0.1",

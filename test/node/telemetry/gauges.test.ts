@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { bootKey } from "../../../node/src/consensus/state/ids.ts";
 import { newNodeState } from "../../../node/src/runtime/nodeState.ts";
-import { watchNode } from "../../../node/src/telemetry/gauges.ts";
+import { registerNodeGauges } from "../../../node/src/telemetry/gauges.ts";
 import { createMetrics } from "../../../node/src/telemetry/metrics.ts";
 
 test("a node that waits for the guest agent reports that it is not the leader and is unhealthy", () => {
@@ -13,7 +13,7 @@ test("a node that waits for the guest agent reports that it is not the leader an
   });
   const metrics = createMetrics();
   const room = { underWay: () => 3, allowed: () => 64 };
-  watchNode(metrics, nodeState, {
+  registerNodeGauges(metrics, nodeState, {
     writes: room,
     reads: { ...room, underWay: () => 5 },
     watching: () => ({ calls: 1, watches: 2 }),

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { logFileIn } from "../../../node/src/telemetry/logFile.ts";
+import { createLogFileWriter } from "../../../node/src/telemetry/logFile.ts";
 import { createLogger } from "../../../node/src/telemetry/logger.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
@@ -9,7 +9,7 @@ function logging() {
   const folder = join(temporaryFolder(), "logs");
   const lines: string[] = [];
   const destination = { write: (line: string) => void lines.push(line) };
-  const log = createLogger({ level: "info", destination, copy: logFileIn(folder) });
+  const log = createLogger({ level: "info", destination, copy: createLogFileWriter(folder) });
   return { folder, file: join(folder, "node.log"), lines, log };
 }
 
@@ -26,7 +26,8 @@ test("the log file has the redacted output lines, and only the node's user can r
 
 test("two files of bounded size keep the newest lines, also over restarts", () => {
   const folder = temporaryFolder();
-  for (const line of ["één\n", "two\n", "six\n", "ten\n", "end\n"]) logFileIn(folder, 8)(line);
+  for (const line of ["één\n", "two\n", "six\n", "ten\n", "end\n"])
+    createLogFileWriter(folder, 8)(line);
   const files = readdirSync(folder).map((name) => [name, readFileSync(join(folder, name), "utf8")]);
   expect(Object.fromEntries(files)).toEqual({
     "node.previous.log": "two\nsix\n",

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import {
   counters,
+  exposedName,
   gauges,
   histograms,
-  printedName,
 } from "../../../node/src/runtime/report/metrics.ts";
 import { createMetrics } from "../../../node/src/telemetry/metrics.ts";
 
@@ -77,6 +77,6 @@ test("metric names and labels are valid for Prometheus, and only etcd's names la
   expect(names.filter((name) => !/^[a-z][a-z_]*$/.test(name))).toEqual([]);
   const falling = Object.entries(counters).filter(([name]) => !name.endsWith("_total"));
   expect(falling.filter(([, row]) => !("isGauge" in row))).toEqual([]);
-  expect(printedName("term")).toBe("dstack_cluster_term");
-  expect(printedName("etcd_server_is_leader")).toBe("etcd_server_is_leader");
+  expect(exposedName("term")).toBe("dstack_cluster_term");
+  expect(exposedName("etcd_server_is_leader")).toBe("etcd_server_is_leader");
 });

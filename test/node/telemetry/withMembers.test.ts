@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import { createLogger } from "../../../node/src/telemetry/logger.ts";
-import { withMembers } from "../../../node/src/telemetry/withMembers.ts";
+import { withMemberNames } from "../../../node/src/telemetry/withMembers.ts";
 
 test("a log line has the names and slots of this node and other members, once the contract lists them", () => {
   const lines: unknown[] = [];
   const destination = { write: (line: string) => void lines.push(JSON.parse(line)) };
   const members = new Map<string, { readonly name: string; readonly slot: number }>();
-  const log = withMembers(createLogger({ level: "info", destination }), {
+  const log = withMemberNames(createLogger({ level: "info", destination }), {
     ownWallet: () => "0xaa",
-    nameOf: (wallet) => members.get(wallet)?.name,
-    slotOf: (wallet) => members.get(wallet)?.slot,
+    findName: (wallet) => members.get(wallet)?.name,
+    findSlot: (wallet) => members.get(wallet)?.slot,
   }).child({ part: "consensus" });
   const fields = { leader: "0xbb", stranger: "0xcc" };
 

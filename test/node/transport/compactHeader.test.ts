@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { hash, mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { decodeFrame, encodeFrame, type Frame } from "../../../node/src/transport/codec.ts";
 import { readCompactHeader } from "../../../node/src/transport/compactHeader.ts";
-import { readParts } from "../../../node/src/transport/frame.ts";
+import { splitFrame } from "../../../node/src/transport/frame.ts";
 import { headerSchema } from "../../../node/src/transport/header.ts";
 import { compactRevision } from "../../../node/src/transport/revision.ts";
 import { compactFrames } from "./samples.ts";
@@ -15,7 +15,7 @@ const encodeBody = (frame: Frame, revision = compactRevision) =>
 test("frames with a compact header are decoded as they were sent", () => {
   fc.assert(
     fc.property(compactFrames, (frame) => {
-      expect(readParts(encodeBody(frame))).toHaveProperty("isCompact", true);
+      expect(splitFrame(encodeBody(frame))).toHaveProperty("isCompact", true);
       expect(decodeFrame(encodeBody(frame), digest)).toEqual(frame);
     }),
   );
@@ -24,7 +24,7 @@ test("frames with a compact header are decoded as they were sent", () => {
 test("members of revision 1 get JSON, without the confirmed term", () => {
   fc.assert(
     fc.property(compactFrames, (frame) => {
-      expect(readParts(encodeBody(frame, 1))).toHaveProperty("isCompact", false);
+      expect(splitFrame(encodeBody(frame, 1))).toHaveProperty("isCompact", false);
       expect(encodeBody(frame, 1).toString()).not.toContain("confirmedTerm");
     }),
   );

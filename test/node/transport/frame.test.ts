@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createFrameReader, readParts, writeFrame } from "../../../node/src/transport/frame.ts";
+import { createFrameReader, splitFrame, writeFrame } from "../../../node/src/transport/frame.ts";
 
 const attachments = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 4 });
 const frames = fc.array(fc.tuple(fc.json(), attachments), { maxLength: 6 });
 
 function unpack(body: Uint8Array): unknown {
-  const parts = readParts(body);
+  const parts = splitFrame(body);
   if ("kind" in parts) return parts;
   const found: Uint8Array[] = [];
   for (let next = parts.attachments.next(); next !== null; next = parts.attachments.next()) {
@@ -96,12 +96,12 @@ test("writing an oversized header throws", () => {
 test("a malformed body is garbage", () => {
   const malformed = [[], [0], [0, 5, 1], [0, 1, 0x7b]];
   for (const body of malformed) {
-    expect(readParts(Uint8Array.from(body))).toMatchObject({ reason: "garbage" });
+    expect(splitFrame(Uint8Array.from(body))).toMatchObject({ reason: "garbage" });
   }
 });
 
 test("an attachment that claims more bytes than the frame has is not returned", () => {
-  const parts = readParts(Uint8Array.from([0, 2, 0x7b, 0x7d, 0, 0, 0, 9, 1]));
+  const parts = splitFrame(Uint8Array.from([0, 2, 0x7b, 0x7d, 0, 0, 0, 9, 1]));
   if ("kind" in parts) throw new Error(parts.detail);
   expect(parts.attachments.next()).toBeNull();
   expect(parts.attachments.ended()).toBe(false);

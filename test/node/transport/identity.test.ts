@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import {
   createBootIdentity,
   createTlsIdentity,
-  keyOfCertificate,
+  readCertificateKey,
 } from "../../../node/src/transport/identity.ts";
 import { ecdsaIdentity } from "./stranger.ts";
 
@@ -13,7 +13,7 @@ test("the certificate carries the boot key and is signed with it", async () => {
   const parsed = new X509Certificate(certificate);
 
   expect(bootKey).toMatch(/^[0-9a-f]{64}$/);
-  expect(keyOfCertificate(parsed)).toBe(bootKey);
+  expect(readCertificateKey(parsed)).toBe(bootKey);
   expect(parsed.checkPrivateKey(privateKey)).toBe(true);
   expect(parsed.verify(parsed.publicKey)).toBe(true);
   // The last 32 bytes of an Ed25519 SubjectPublicKeyInfo are the raw key (RFC 8410 §4).
@@ -27,8 +27,8 @@ test("every boot generates a different key", async () => {
 });
 
 test("a missing or non-Ed25519 certificate gives no boot key", () => {
-  expect(keyOfCertificate(undefined)).toBeNull();
-  expect(keyOfCertificate(new X509Certificate(ecdsaIdentity().certificate))).toBeNull();
+  expect(readCertificateKey(undefined)).toBeNull();
+  expect(readCertificateKey(new X509Certificate(ecdsaIdentity().certificate))).toBeNull();
 });
 
 test("the TLS key is the pinned hash of a freshly generated P-256 key", async () => {

@@ -2,7 +2,7 @@ import { createServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import type { Message } from "../../../node/src/consensus/message.ts";
 import { hash, mandate, term } from "../../../node/src/consensus/state/ids.ts";
-import { createFrameReader, readParts, writeFrame } from "../../../node/src/transport/frame.ts";
+import { createFrameReader, splitFrame, writeFrame } from "../../../node/src/transport/frame.ts";
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
 import { listenLocally } from "../../support/servers.ts";
 import { membership, treeOf } from "../storage/sample.ts";
@@ -51,7 +51,7 @@ test("members of this release get the damage id and the superseded beginnings", 
 
 test("a hello has no field or version that a member of revision 0 would refuse", async () => {
   const hello = helloOf(proofOf(alice, await createBootIdentity()));
-  expect(readParts(hello.subarray(4))).toHaveProperty("header", JSON.parse(formerHeader));
+  expect(splitFrame(hello.subarray(4))).toHaveProperty("header", JSON.parse(formerHeader));
 });
 
 test("a member of revision 0 gets the messages without the fields that it would refuse", async () => {

@@ -6,7 +6,7 @@ import { onTestFinished } from "vitest";
 import { bootKey, type MemberId } from "../../../node/src/consensus/state/ids.ts";
 import type { BootProof } from "../../../node/src/runtime/attestation.ts";
 import type { PeerAddress } from "../../../node/src/runtime/ports.ts";
-import { certify } from "../../../node/src/transport/certificate.ts";
+import { createSelfSignedCertificate } from "../../../node/src/transport/certificate.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import {
   type BootIdentity,
@@ -59,7 +59,11 @@ export const nowhere = (member: MemberId): PeerAddress => ({
 /** An identity whose key is not Ed25519. */
 export function ecdsaIdentity(): BootIdentity {
   const keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  return { bootKey: bootKey("00"), certificate: certify(keys), privateKey: keys.privateKey };
+  return {
+    bootKey: bootKey("00"),
+    certificate: createSelfSignedCertificate(keys),
+    privateKey: keys.privateKey,
+  };
 }
 
 /**

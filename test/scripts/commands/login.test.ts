@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import { createServer as createSecure } from "node:https";
 import { expect, test } from "vitest";
-import { loginMessage } from "../../../node/src/http/auth/login.ts";
+import { formatLoginMessage } from "../../../node/src/http/auth/login.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { main } from "../../../scripts/commands/login.ts";
 import { postPinned } from "../../../scripts/target/request.ts";
@@ -16,7 +16,7 @@ const words = { address, nonce: "ab".repeat(32), issuedAt: new Date(0).toISOStri
 async function relay(endpoint: (own: string) => string) {
   const server = createServer((_, response) => {
     const own = `http://127.0.0.1:${portOf(server)}`;
-    const message = loginMessage({ endpoint: endpoint(own), chainId: 1, contract }, words);
+    const message = formatLoginMessage({ endpoint: endpoint(own), chainId: 1, contract }, words);
     response.end(JSON.stringify({ message }));
   });
   const url = `http://127.0.0.1:${await listenLocally(server)}`;

@@ -6,7 +6,7 @@ import { unreachable } from "../../../node/src/chain/errors.ts";
 import { patient } from "../../../scripts/lib/patientEndpoint.ts";
 import { sendOnce } from "../../../scripts/lib/sendOnce.ts";
 import { viemAt } from "../../../scripts/lib/viem.ts";
-import { accountOf, endow } from "../../../scripts/operations/jobs/account.ts";
+import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operations/jobs/account.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 
 let anvil: Anvil;
@@ -19,7 +19,7 @@ afterAll(() => anvil?.stop());
 
 const lost = unreachable("rpc 1: socket hang up");
 const busy = new RpcRefusal(-32_016, "over rate limit", null);
-const newAddress = () => accountOf(generatePrivateKey(), rpc).address as `0x${string}`;
+const newAddress = () => createAccount(generatePrivateKey(), rpc).address as `0x${string}`;
 
 /** The chain takes each transaction, and the caller gets this error. */
 function failingAfterSend(error: Error): Endpoint {
@@ -40,9 +40,9 @@ test.each([
   new RpcRefusal(-32_003, "nonce too low", null),
 ])("an accepted transaction counts as sent despite the error: $message", async (error) => {
   const failing = failingAfterSend(error);
-  const account = accountOf(generatePrivateKey(), failing);
+  const account = createAccount(generatePrivateKey(), failing);
   const to = newAddress();
-  await endow(account, rpc);
+  await fundOnDevelopmentChain(account, rpc);
   await account.send("pay", { to, data: "0x", value: 1n });
 
   const { getAddresses, getTransactionCount, getBalance, sendTransaction } = viemAt(failing);

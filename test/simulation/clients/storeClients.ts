@@ -3,35 +3,35 @@
  * member if theirs is gone.
  */
 
-import { eventsFor } from "../../../node/src/http/etcd/watchEvents.ts";
+import { collectEvents } from "../../../node/src/http/etcd/watchEvents.ts";
 import type { EtcdCommand } from "../../../node/src/stateMachine/etcd/commandNames.ts";
 import { create, type Message } from "../../../node/src/stateMachine/etcd/message.ts";
-import type { Reading } from "../../../node/src/stateMachine/etcd/range.ts";
-import { everything } from "../../../node/src/stateMachine/etcd/rights.ts";
+import type { ReadView } from "../../../node/src/stateMachine/etcd/range.ts";
+import { allRights } from "../../../node/src/stateMachine/etcd/rights.ts";
 import * as schema from "../../../node/src/stateMachine/etcd/schema.ts";
-import { readingHands, txn } from "../../../node/src/stateMachine/etcd/txn.ts";
+import { createReadExecutor, txn } from "../../../node/src/stateMachine/etcd/txn.ts";
 import { decode, encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
-import { bytesOf } from "../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import {
-  answerOf,
   drawTransaction,
   prefix,
-  requestOf,
+  toTransactionResult,
+  toTxnRequest,
 } from "../../../scripts/lab/chaos/clients/transaction.ts";
 import {
   type Changes,
   createChanges,
   type Event,
-  eventOf,
+  toEvent,
 } from "../../../scripts/lab/chaos/judge/changes.ts";
-import { brokenLeases, type Lease } from "../../../scripts/lab/chaos/judge/leases.ts";
+import { findLeaseViolations, type Lease } from "../../../scripts/lab/chaos/judge/leases.ts";
 import {
-  type Answer as Answered,
-  faultsIn,
-  type Held,
+  type TransactionResult as Answered,
+  findStoreViolations,
+  type StoredKey,
   type Transaction,
 } from "../../../scripts/lab/chaos/judge/storeHistory.ts";
 import { Violation } from "../oracle/violation.ts";
@@ -68,11 +68,19 @@ export function createStoreClients(world: World): StoreClients {
       readThrough(world, changes);
       const refused = new Set(transacting.flatMap((client) => client.refusedKeys()));
       const operations = transacting.flatMap((client) => client.history());
-      const wrong = faultsIn({ prefix, operations, refused, observed: changes.observed });
+      const wrong = findStoreViolations({
+        prefix,
+        operations,
+        refused,
+        observed: changes.observed,
+      });
       expectNone("client histories are linearizable", wrong);
       // The last leader took office long before this, and restarted each lease with its full time.
       const endedBy = world.queue.nowMs() - 50 * world.scenario.heartbeatMs;
-      expectNone("leases keep their time, and end at once", brokenLeases(leases, changes, endedBy));
+      expectNone(
+        "leases keep their time, and end at once",
+        findLeaseViolations(leases, changes, endedBy),
+      );
     },
   };
 }
@@ -97,14 +105,14 @@ const readOut = <Response>(of: Message<Response>, result: string): Response =>
 
 const transactions: Door<Transaction, Answered> = {
   request: (input, key) =>
-    key === null ? null : asked("etcd/txn", schema.txnRequest, requestOf(input), key),
-  output: (_input, result) => answerOf(readOut(schema.txnResponse, result)),
+    key === null ? null : asked("etcd/txn", schema.txnRequest, toTxnRequest(input), key),
+  output: (_input, result) => toTransactionResult(readOut(schema.txnResponse, result)),
   read({ applied }, input) {
     return applied.read(({ data }, at) => {
-      const reading: Reading = { data, revision: at.data, compacted: at.compacted };
-      const answer = finish(txn(readingHands(reading, everything), requestOf(input)));
+      const reading: ReadView = { data, revision: at.data, compacted: at.compacted };
+      const answer = finish(txn(createReadExecutor(reading, allRights), toTxnRequest(input)));
       const header = create(schema.header, { revision: at.data });
-      return answerOf({ ...answer, header });
+      return toTransactionResult({ ...answer, header });
     });
   },
 };
@@ -115,7 +123,7 @@ function createTransacting(
   moment: () => number,
 ): Client<Transaction, Answered> {
   const random = world.random.fork(200 + nth);
-  let seen: readonly Held[] = [];
+  let seen: readonly StoredKey[] = [];
   return createClient<Transaction, Answered>({
     ...surroundingsOf(world),
     random,
@@ -143,7 +151,7 @@ type LeaseCall = {
 /** Seconds left for the lease; 0 if it is gone. */
 type Ttl = number;
 
-const keysOf = ({ id }: LeaseCall) => ["a", "b"].map((name) => bytesOf(`lease/${id}/${name}`));
+const keysOf = ({ id }: LeaseCall) => ["a", "b"].map((name) => toBytes(`lease/${id}/${name}`));
 
 const leaseDoor: Door<LeaseCall, Ttl> = {
   request(call, key) {
@@ -221,7 +229,7 @@ function createLeasing(world: World, leases: Lease[], moment: () => number): Cli
 
 const wholeStore = {
   options: create(schema.watchCreateRequest, {}),
-  intervals: [{ from: bytesOf(""), to: null }],
+  intervals: [{ from: toBytes(""), to: null }],
 };
 
 /** Watches all keys: asks its member for new events twice per heartbeat. */
@@ -235,10 +243,10 @@ function follow(world: World, changes: Changes, nth: number): void {
       at = hosts[random.pick(sitesToAsk(world))]?.processes.at(-1);
     }
     if (at === undefined || at.paused() || !isReal(world, at)) return true;
-    const events = nextAt(at, follower.seen());
+    const events = nextAt(at, follower.lastRevision());
     // Losing events also breaks the connection.
     if (!calm.now && random.chance(0.05)) at = undefined;
-    else follower.take(events, queue.nowMs());
+    else follower.addEvents(events, queue.nowMs());
     expectNone(once, changes.wrong);
     return true;
   });
@@ -249,9 +257,9 @@ function readThrough({ hosts, queue }: World, changes: Changes): void {
   for (const process of hosts.flatMap(({ processes }) => processes)) {
     const follower = changes.follow(process.name, firstRevision);
     for (;;) {
-      const events = nextAt(process, follower.seen());
+      const events = nextAt(process, follower.lastRevision());
       if (events.length === 0) break;
-      follower.take(events, queue.nowMs());
+      follower.addEvents(events, queue.nowMs());
     }
   }
   expectNone(once, changes.wrong);
@@ -260,9 +268,9 @@ function readThrough({ hosts, queue }: World, changes: Changes): void {
 function nextAt({ applied }: Process, seen: number): readonly Event[] {
   return applied.read((store, at) =>
     (
-      finish(eventsFor({ ...wholeStore, seen }, { data: store.data, revision: at.data }))?.events ??
-      []
-    ).map(eventOf),
+      finish(collectEvents({ ...wholeStore, seen }, { data: store.data, revision: at.data }))
+        ?.events ?? []
+    ).map(toEvent),
   );
 }
 

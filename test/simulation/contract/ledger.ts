@@ -4,7 +4,7 @@
  */
 
 import type { Anchor } from "../../../node/src/consensus/checkpoints/checkpoint.ts";
-import { beginningOf } from "../../../node/src/consensus/state/beginning.ts";
+import { hashBeginning } from "../../../node/src/consensus/state/beginning.ts";
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import {
   type Digest,
@@ -14,7 +14,11 @@ import {
   mandate,
 } from "../../../node/src/consensus/state/ids.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
-import { type Member, type Roster, rosterOf } from "../../../node/src/consensus/state/roster.ts";
+import {
+  createRoster,
+  type Member,
+  type Roster,
+} from "../../../node/src/consensus/state/roster.ts";
 
 export type Ledger = {
   readonly genesisSize: number;
@@ -44,7 +48,7 @@ export function emptyLedger(genesisSize: number, digest: Digest): Ledger {
     genesisSize,
     mandate: mandate(0),
     leader: null,
-    roster: rosterOf([], digest),
+    roster: createRoster([], digest),
     coldMandate: mandate(0),
     beginnings: [],
     dissenters: new Set(),
@@ -80,7 +84,10 @@ export function startTerm(before: Ledger, leader: MemberId | null): Ledger {
 
 /** Allows a log to begin with the present roster, as the successor of the one that began with `former`. */
 export function begin(before: Ledger, former: Hash, digest: Digest): Ledger {
-  const beginning = beginningOf({ former, mandate: before.mandate, roster: before.roster }, digest);
+  const beginning = hashBeginning(
+    { former, mandate: before.mandate, roster: before.roster },
+    digest,
+  );
   return { ...before, beginnings: [...before.beginnings, beginning] };
 }
 

@@ -8,7 +8,7 @@ import {
   noBoot,
   noHash,
 } from "../../../node/src/consensus/state/ids.ts";
-import { rosterOf } from "../../../node/src/consensus/state/roster.ts";
+import { createRoster } from "../../../node/src/consensus/state/roster.ts";
 import { begin, type Call, isInGoodStanding, type Ledger, quorumOf, startTerm } from "./ledger.ts";
 import { dropPending, withoutSeat, withSeat } from "./roster.ts";
 
@@ -160,7 +160,7 @@ export function coldStart(
     }));
     const leader = renamed.find(({ id }) => id === before.leader);
     if (leader === undefined || leader.bootKey === noBoot) return null;
-    const cold = startTerm({ ...before, roster: rosterOf(renamed, digest) }, before.leader);
+    const cold = startTerm({ ...before, roster: createRoster(renamed, digest) }, before.leader);
     return { ...begin(cold, start.former, digest), coldMandate: cold.mandate };
   };
 }

@@ -5,7 +5,11 @@ import {
   type MemberId,
   noHash,
 } from "../../../node/src/consensus/state/ids.ts";
-import { type Member, type Roster, rosterOf } from "../../../node/src/consensus/state/roster.ts";
+import {
+  createRoster,
+  type Member,
+  type Roster,
+} from "../../../node/src/consensus/state/roster.ts";
 import { begin, type Call, isSeated, type Ledger, startTerm } from "./ledger.ts";
 
 export const slotCount = 256;
@@ -20,7 +24,7 @@ export function register({ id, bootKey }: Registration, digest: Digest): Call {
     const member = { slot, id, bootKey };
     const after = { ...before, nextSlot: (slot + 1) % slotCount };
     if (before.mandate > 0) return { ...after, pending: bySlot([...before.pending, member]) };
-    const roster = rosterOf([...before.roster.members, member], digest);
+    const roster = createRoster([...before.roster.members, member], digest);
     const first = roster.members[0]?.id ?? null;
     const isComplete = roster.members.length === before.genesisSize;
     if (!isComplete) return { ...after, roster };
@@ -35,7 +39,7 @@ export function reregister({ id, bootKey }: Registration, digest: Digest): Call 
     if (isCounted || !isRegistered(before, id)) return null;
     const renamed = (member: Member) => (member.id === id ? { ...member, bootKey } : member);
     const pending = before.pending.map(renamed);
-    const roster = rosterOf(before.roster.members.map(renamed), digest);
+    const roster = createRoster(before.roster.members.map(renamed), digest);
     return before.mandate > 0 ? { ...before, pending } : { ...before, roster };
   };
 }
@@ -62,7 +66,7 @@ export function withSeat(ledger: Ledger, member: Member, digest: Digest): Ledger
   return {
     ...ledger,
     pending: ledger.pending.filter(({ id }) => id !== member.id),
-    roster: rosterOf([...ledger.roster.members, member], digest),
+    roster: createRoster([...ledger.roster.members, member], digest),
   };
 }
 
@@ -74,7 +78,7 @@ export function withoutSeat(ledger: Ledger, member: MemberId, digest: Digest): L
 }
 
 export function without(roster: Roster, member: MemberId, digest: Digest): Roster {
-  return rosterOf(
+  return createRoster(
     roster.members.filter(({ id }) => id !== member),
     digest,
   );

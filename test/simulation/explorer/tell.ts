@@ -1,5 +1,5 @@
 /** Describes a schedule for people: each move, and its effect on the machines. */
-import { between } from "../../../node/src/consensus/state/log.ts";
+import { sliceEntries } from "../../../node/src/consensus/state/log.ts";
 import { Violation } from "../oracle/violation.ts";
 import { describeEntry } from "../telling/describe.ts";
 import { type Machine, nameOf } from "./cluster.ts";
@@ -47,7 +47,7 @@ export function replay(schedule: Schedule): readonly string[] {
 
 function describeMachine({ boot, replica, ended }: Machine): string {
   const { status, view, promised, leadership, log, commitIndex } = replica;
-  const entries = between(log, log.before.index, log.last.index);
+  const entries = sliceEntries(log, log.before.index, log.last.index);
   const words = [
     ended ? "ended" : status,
     `sees mandate ${view?.mandate ?? "none"}`,

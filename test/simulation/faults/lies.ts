@@ -1,5 +1,5 @@
 /** The answers of a lying endpoint. */
-import { beginningOf } from "../../../node/src/consensus/state/beginning.ts";
+import { hashBeginning } from "../../../node/src/consensus/state/beginning.ts";
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import {
   bootKey,
@@ -9,7 +9,11 @@ import {
   mandate,
   noHash,
 } from "../../../node/src/consensus/state/ids.ts";
-import { type Member, type Roster, rosterOf } from "../../../node/src/consensus/state/roster.ts";
+import {
+  createRoster,
+  type Member,
+  type Roster,
+} from "../../../node/src/consensus/state/roster.ts";
 import { fastDigest } from "../digest.ts";
 import { memberAt } from "../names.ts";
 import type { Asker, Lie } from "../world/chain.ts";
@@ -67,7 +71,7 @@ function rosterBy({ roster: { members }, pending }: ContractView, { nth }: Lying
       place === at ? { ...member, bootKey: stranger.bootKey } : member,
     ),
   ];
-  return rosterOf(lies[nth % lies.length] ?? members, fastDigest);
+  return createRoster(lies[nth % lies.length] ?? members, fastDigest);
 }
 
 /** Shows all others as departing or revoked, or a pending member that nobody knows. */
@@ -93,9 +97,9 @@ export function alone(
   names: MadeUp["names"],
 ): ContractView {
   const { member, bootKey } = boot;
-  const roster = rosterOf([{ slot: 0, id: member, bootKey }], fastDigest);
+  const roster = createRoster([{ slot: 0, id: member, bootKey }], fastDigest);
   const since = truth.mandate;
-  const own = beginningOf({ former: beginning, mandate: since, roster }, fastDigest);
+  const own = hashBeginning({ former: beginning, mandate: since, roster }, fastDigest);
   const beginnings = names === "its own" ? [...truth.beginnings, own] : truth.beginnings;
   const sole = { leader: member, roster, genesisSize: 1, revoked: [], departing: [], pending: [] };
   return {
@@ -113,7 +117,7 @@ export function alone(
 export function genesisAlone(truth: ContractView, asker: Asker): ContractView {
   const view = alone(truth, asker, "its own");
   const since = mandate(1);
-  const own = beginningOf({ former: noHash, mandate: since, roster: view.roster }, fastDigest);
+  const own = hashBeginning({ former: noHash, mandate: since, roster: view.roster }, fastDigest);
   return { ...view, mandate: since, coldMandate: mandate(0), beginnings: [own] };
 }
 

@@ -1,7 +1,7 @@
 /** Everything ever committed, by index from 1, and the checks that replicas keep it. */
 import type { Hash, Term } from "../../../node/src/consensus/state/ids.ts";
 import { positionAt } from "../../../node/src/consensus/state/log.ts";
-import { leadingOf, type Replica } from "../../../node/src/consensus/state/replica.ts";
+import { asLeader, type Replica } from "../../../node/src/consensus/state/replica.ts";
 import { Violation } from "./violation.ts";
 
 /** The first replica that reported an index as committed, and in which term. */
@@ -14,7 +14,7 @@ type Known = { readonly committed: readonly Committed[] };
  * hashes mean equal prefixes, so it is enough to check the newest entry that it must hold.
  */
 export function checkHolds({ committed }: Known, name: string, replica: Replica): void {
-  const leadership = leadingOf(replica);
+  const leadership = asLeader(replica);
   if (leadership === null) return;
   const { log } = replica;
   const index = committed.findLastIndex(({ inTerm }) => inTerm <= leadership.term) + 1;

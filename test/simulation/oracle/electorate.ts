@@ -3,7 +3,7 @@
  */
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import type { Boot, BootKey, Hash, MemberId, Term } from "../../../node/src/consensus/state/ids.ts";
-import { between, positionAt } from "../../../node/src/consensus/state/log.ts";
+import { positionAt, sliceEntries } from "../../../node/src/consensus/state/log.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type { Leading, Replica } from "../../../node/src/consensus/state/replica.ts";
 import type { Roster } from "../../../node/src/consensus/state/roster.ts";
@@ -68,7 +68,7 @@ export function createElectorate(lineage: Lineage): Electorate {
       .rostersIn(log.last.hash)
       .filter(({ index }) => index >= settledIndex)
       .map(({ roster }) => roster);
-    const entries = between(log, Math.max(committedIndex, log.before.index), commitIndex);
+    const entries = sliceEntries(log, Math.max(committedIndex, log.before.index), commitIndex);
     // A cold term-start that an earlier leader left uncommitted does not make this a cold start: see `vouchingFor`.
     const cold = entries.findLast(
       ({ body, term }) => body.kind === "term-start" && body.cold && term === leadership.term,

@@ -14,7 +14,7 @@ import {
   type Term,
 } from "../../../node/src/consensus/state/ids.ts";
 import { positionAt } from "../../../node/src/consensus/state/log.ts";
-import { leadingOf, type Replica, type Step } from "../../../node/src/consensus/state/replica.ts";
+import { asLeader, type Replica, type Step } from "../../../node/src/consensus/state/replica.ts";
 import type { Process, Watch } from "../process/process.ts";
 import { hashAt } from "../world/disk.ts";
 import { type Committed, checkCommitted, checkHolds } from "./committed.ts";
@@ -131,7 +131,7 @@ function checkCommitIndex(known: Known, process: Process, before: Replica, after
       `${process.name} from ${before.commitIndex} to ${after.commitIndex}`,
     );
   }
-  const leadership = leadingOf(after);
+  const leadership = asLeader(after);
   if (leadership === null) return;
   known.electorate.checkCommit({
     process,

@@ -7,13 +7,13 @@ import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../node/src/consensus/state/snapshot.ts";
 import { createExecutor, type OnDenied } from "../../../node/src/runtime/state/executor.ts";
 import type { Replicated } from "../../../node/src/runtime/state/replicated.ts";
-import { counterKey, countOf } from "../../../node/src/stateMachine/counter.ts";
-import { lookupIn } from "../../../node/src/stateMachine/etcd/rights.ts";
-import { recordKeyOf } from "../../../node/src/stateMachine/idempotency.ts";
+import { counterKey, parseCount } from "../../../node/src/stateMachine/counter.ts";
+import { createLookup } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { idempotencyRecordKey } from "../../../node/src/stateMachine/idempotency.ts";
 import type { Outcome } from "../../../node/src/stateMachine/outcome.ts";
 import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import type { LeaseTimes } from "../../../node/src/stateMachine/transaction.ts";
-import { type Bytes, bytesOf } from "../../../node/src/store/bytes.ts";
+import { type Bytes, toBytes } from "../../../node/src/store/bytes.ts";
 import { changesAfter, versionAt } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import type { Moment, Store } from "../../../node/src/store/store.ts";
@@ -48,7 +48,7 @@ const denied: OnDenied = (_ticket, { code }) => {
 };
 
 /** A fixed salt is enough: nobody guesses here. */
-const salt = bytesOf("0123456789abcdef");
+const salt = toBytes("0123456789abcdef");
 
 export function createApplied(
   { snapshot, setup }: Pick<Replica, "snapshot" | "setup">,
@@ -76,13 +76,13 @@ export function createApplied(
   }
 
   return {
-    count: () => countOf(held("data", counterKey)) ?? Number.NaN,
-    recalls: (idempotencyKey) => held("system", recordKeyOf(idempotencyKey)) !== null,
+    count: () => parseCount(held("data", counterKey)) ?? Number.NaN,
+    recalls: (idempotencyKey) => held("system", idempotencyRecordKey(idempotencyKey)) !== null,
     index: () => appliedIndex,
     restore,
     read(read) {
       const [store, at] = [machine.store(), machine.committed()];
-      return read(store, at, lookupIn(store, at.system));
+      return read(store, at, createLookup(store, at.system));
     },
     lastChange: () => changeOf(machine.store(), before, machine.committed()),
     carryOut: (propose, replica) => createExecutor(machine)(propose, replica, denied),

@@ -11,7 +11,7 @@ import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import type { Boot, Hash } from "../../../node/src/consensus/state/ids.ts";
 import type { Replica, Step } from "../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../node/src/consensus/step.ts";
-import { hasAppliedTermStart, serving } from "../../../node/src/runtime/calls/leading.ts";
+import { findServingLeader, hasAppliedTermStart } from "../../../node/src/runtime/calls/leading.ts";
 import { createVersionRaiser } from "../../../node/src/runtime/state/clusterVersion.ts";
 import { createLeaseClock } from "../../../node/src/runtime/state/leaseClock.ts";
 import { VersionError } from "../../../node/src/stateMachine/clusterVersion.ts";
@@ -144,7 +144,7 @@ export function createProcess(options: ProcessOptions): Process {
       if (!running.alive) return;
       running.inbox.push(input);
       if (input.kind === "tick") {
-        for (const swept of [leaseClock, versions]) swept.sweep(serving(running.replica));
+        for (const swept of [leaseClock, versions]) swept.sweep(findServingLeader(running.replica));
       }
       drain(running, process, writer);
     },

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { noHash } from "../../../node/src/consensus/state/ids.ts";
-import { candidacyOf, leadingOf } from "../../../node/src/consensus/state/replica.ts";
+import { asCandidate, asLeader } from "../../../node/src/consensus/state/replica.ts";
 import { Violation } from "../oracle/violation.ts";
 import type { Schedule } from "../schedules/schedules.ts";
 import type { Stage } from "../stage.ts";
@@ -222,7 +222,7 @@ const shorterLogsOffered: Schedule = (set) => {
   stage.elect(a);
   const { mandate } = stage.world.chain.head();
   stage.until("A2 has the promises of B1 and C1", () => {
-    const candidacy = candidacyOf(restarted.replica());
+    const candidacy = asCandidate(restarted.replica());
     return candidacy?.mandate === mandate && candidacy.promises.size === 2;
   });
   stage.run(5);
@@ -324,7 +324,7 @@ const readDuringRound: Schedule = (set) => {
   const leader = stage.process(a);
   const late = [b, c].map((site) => network.cut(site, a));
   leader.input({ kind: "read", tickets: [leader.calls.open(() => undefined)] });
-  const { round } = leadingOf(leader.replica()) ?? assert.fail("A does not lead");
+  const { round } = asLeader(leader.replica()) ?? assert.fail("A does not lead");
   stage.run(1);
   endpointOf(stage, a).away = true;
   stage.elect(b);

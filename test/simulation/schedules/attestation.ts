@@ -1,6 +1,6 @@
 /** Members with boots that attestation refuses. */
 import assert from "node:assert/strict";
-import { memberOf } from "../../../node/src/consensus/state/roster.ts";
+import { findMember } from "../../../node/src/consensus/state/roster.ts";
 import { letterAt } from "../names.ts";
 import { Violation } from "../oracle/violation.ts";
 import { refuse } from "../process/attestation.ts";
@@ -32,7 +32,7 @@ function letGo(stage: Stage, site: number): void {
   const { world } = stage;
   const host = hostAt(stage, site);
   refuse(world, host);
-  const isMember = () => memberOf(world.chain.head().roster, host.member) !== undefined;
+  const isMember = () => findMember(world.chain.head().roster, host.member) !== undefined;
   for (let waited = 0; isMember(); waited += 1) {
     if (waited > 300) {
       const detail = `${letterAt(site)} is a member still, though its boot is refused`;

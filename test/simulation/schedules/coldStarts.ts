@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { Input } from "../../../node/src/consensus/input.ts";
 import { mandate, term } from "../../../node/src/consensus/state/ids.ts";
-import { candidacyOf, type Replica } from "../../../node/src/consensus/state/replica.ts";
+import { asCandidate, type Replica } from "../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../node/src/consensus/step.ts";
 import type { SetStage } from "../stage.ts";
 import { applyWrite, blankDisk, copyOf, type Disk } from "../world/disk.ts";
@@ -70,7 +70,7 @@ export function rollbackBehindAnchor(set: SetStage): void {
 
   const kept = [a, b, c].map((site) => stage.crash(site));
   old.forEach((disk, site) => void stage.start(site, disk));
-  const rollback = () => candidacyOf(stage.process(a).replica())?.rollback;
+  const rollback = () => asCandidate(stage.process(a).replica())?.rollback;
   stage.until("the rollback is detected", () => rollback() != null);
   stage.run(100);
   assert.equal(rollback()?.anchorIndex, world.chain.head().anchor?.index);

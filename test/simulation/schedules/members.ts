@@ -1,6 +1,6 @@
 /** Members that join and leave. */
 import assert from "node:assert/strict";
-import { memberOf } from "../../../node/src/consensus/state/roster.ts";
+import { findMember } from "../../../node/src/consensus/state/roster.ts";
 import { remove } from "../contract/mandates.ts";
 import { leave } from "../contract/roster.ts";
 import { fastDigest } from "../digest.ts";
@@ -52,7 +52,7 @@ export function letGo(stage: Stage, site: number): void {
   const { world } = stage;
   const host = world.hosts[site] ?? assert.fail(`there is no site ${site}`);
   depart(world, host, { staysUp: false, by: "operator" });
-  const isMember = () => memberOf(world.chain.head().roster, host.member) !== undefined;
+  const isMember = () => findMember(world.chain.head().roster, host.member) !== undefined;
   stage.until("it is removed", () => !isMember());
   const { leader, mandate } = world.chain.head();
   const leading = world.hosts.find(({ member }) => member === leader)?.processes.at(-1);
@@ -107,7 +107,7 @@ export function reorganisedRemoval(set: SetStage): void {
 /** The member asks to leave, and is removed before any node reads of it. */
 export function removeAtOnce(stage: Stage, site: number): void {
   const { leader, mandate, roster } = stage.world.chain.head();
-  const member = memberOf(roster, memberAt(site)) ?? assert.fail(`no member has site ${site}`);
+  const member = findMember(roster, memberAt(site)) ?? assert.fail(`no member has site ${site}`);
   if (leader === null) assert.fail("there is no leader to remove it");
   stage.mine({ name: "departure", call: leave(member.id) });
   const change = { sender: leader, mandate, slot: member.slot };
@@ -120,7 +120,7 @@ export function admissionUnderPartition(set: SetStage): void {
   const { chain, hosts, network } = stage.world;
   assert.equal(stage.increment(a, 1), 1);
   join(stage.world, hosts[d] ?? assert.fail("there is no site of D"), "kept");
-  const isAdmitted = () => memberOf(chain.head().roster, memberAt(d)) !== undefined;
+  const isAdmitted = () => findMember(chain.head().roster, memberAt(d)) !== undefined;
   stage.until("D is admitted", isAdmitted);
   stage.part([a, d], [b, c]);
   stage.run(30);
@@ -166,7 +166,7 @@ export function pendingNodeRestarts(set: SetStage): void {
   );
   mend();
   stage.untilWell();
-  const listed = memberOf(world.chain.head().roster, memberAt(d));
+  const listed = findMember(world.chain.head().roster, memberAt(d));
   assert.equal(listed?.bootKey, restarted.boot.bootKey);
   assert.equal(rejoinsOf(stage.process(a), restarted), 0);
   stage.expectValue(1, [d]);
@@ -178,7 +178,7 @@ export function admittedBootIsDead(set: SetStage): void {
   const { world } = stage;
   assert.equal(stage.increment(a, 1), 1);
   join(world, world.hosts[d] ?? assert.fail("there is no site of D"), "kept");
-  const isAdmitted = () => memberOf(world.chain.head().roster, memberAt(d)) !== undefined;
+  const isAdmitted = () => findMember(world.chain.head().roster, memberAt(d)) !== undefined;
   stage.until("D is admitted", isAdmitted);
   stage.crash(d);
   const restarted = stage.start(d, blankDisk());

@@ -4,7 +4,7 @@
  */
 import type { Boot, MemberId } from "../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../node/src/consensus/state/replica.ts";
-import { membersInPlay } from "../../../node/src/consensus/state/replica.ts";
+import { relevantMembers } from "../../../node/src/consensus/state/replica.ts";
 import { siteOf } from "../names.ts";
 import type { Process } from "../process/process.ts";
 
@@ -74,7 +74,7 @@ export function sitesKnownTo(replica: Replica): ReadonlySet<number> {
   const { view } = replica;
   if (view === null) return new Set();
   const listed = [...view.roster.members, ...view.pending].map(({ id }) => id);
-  return new Set([...listed, ...membersInPlay(replica)].map(siteOf));
+  return new Set([...listed, ...relevantMembers(replica)].map(siteOf));
 }
 
 /** Whether this member is among them. Much faster than computing all, because it is needed far more often. */
@@ -85,6 +85,6 @@ export function isKnownTo(replica: Replica, member: MemberId): boolean {
   return (
     view.roster.members.some(isIt) ||
     view.pending.some(isIt) ||
-    membersInPlay(replica).includes(member)
+    relevantMembers(replica).includes(member)
   );
 }

@@ -7,7 +7,7 @@ import type { Promised, Write } from "../../../node/src/consensus/effect.ts";
 import { type Entry, readEntry } from "../../../node/src/consensus/state/entry.ts";
 import type { Digest, Hash } from "../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
-import type { DamageMark, Remembered } from "../../../node/src/consensus/state/replica.ts";
+import type { DamageMark, PersistedState } from "../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../node/src/consensus/state/snapshot.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 import { Violation } from "../oracle/violation.ts";
@@ -106,7 +106,7 @@ export function hashAt({ beforeIndex, entries, snapshot }: Disk, index: number):
 }
 
 /** Reads the disk like the journal after a restart. */
-export function remember(disk: Disk, digest: Digest): Remembered {
+export function remember(disk: Disk, digest: Digest): PersistedState {
   const { promised, snapshot, beforeIndex, damage } = disk;
   let { hash } = snapshot?.at ?? origin;
   const entries: Entry[] = [];

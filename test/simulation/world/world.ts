@@ -1,7 +1,7 @@
 /** A whole simulated cluster: hosts, network, chain, clients, and the oracle that checks them. */
 
 import type { BootKey, Hash } from "../../../node/src/consensus/state/ids.ts";
-import { memberOf, type Roster } from "../../../node/src/consensus/state/roster.ts";
+import { findMember, type Roster } from "../../../node/src/consensus/state/roster.ts";
 import { type Random, randomOf } from "../../../scripts/lib/random.ts";
 import { emptyLedger, type Ledger } from "../contract/ledger.ts";
 import { fastDigest, fastTree } from "../digest.ts";
@@ -116,7 +116,7 @@ export function mine({ chain, oracle, tally, begun }: World): void {
 function checkRemovals(before: Ledger, { roster }: Ledger): void {
   for (const { id } of before.roster.members) {
     const leaves = before.departing.has(id) || before.revoked.has(id);
-    if (leaves || memberOf(roster, id) !== undefined) continue;
+    if (leaves || findMember(roster, id) !== undefined) continue;
     throw new Violation("only who leaves is removed", `${letterOf(id)} was to stay`);
   }
 }

@@ -14,7 +14,7 @@ import {
   mandate,
   memberId,
 } from "../../consensus/state/ids.ts";
-import { rosterOf } from "../../consensus/state/roster.ts";
+import { createRoster } from "../../consensus/state/roster.ts";
 import type { Block, ChainView, MemberRecord } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import { againAfterMs } from "../endpoints/machines.ts";
@@ -219,13 +219,13 @@ function shownOf(
   const view: ShownView = {
     mandate: mandate(exactNumber(cluster.mandate)),
     leader: started ? (leader?.id ?? null) : null,
-    roster: rosterOf(members, digest),
+    roster: createRoster(members, digest),
     genesisSize: cluster.genesisSize,
     coldMandate: mandate(exactNumber(cluster.coldMandate)),
     beginnings: cluster.beginnings.map(hashOf),
     revoked: members.filter(({ revoked }) => revoked).map(({ id }) => id),
     departing: members.filter(({ departing }) => departing).map(({ id }) => id),
-    pending: rosterOf(pending, digest).members,
+    pending: createRoster(pending, digest).members,
     anchor,
   };
   return { view, members, pending };

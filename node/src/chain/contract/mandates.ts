@@ -7,7 +7,7 @@
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
-import type { MandateLogged, ReadMandates } from "../../runtime/contract/mandates.ts";
+import type { MandateEvent, ReadMandates } from "../../runtime/contract/mandates.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
 import { answerAs, hexCount } from "../endpoints/rpc.ts";
@@ -56,7 +56,7 @@ async function describe(
   contract: string,
   { topics: [, mandate, leader], data, blockNumber, blockTimestamp, transactionHash }: Logged,
   logs: readonly Logged[],
-): Promise<MandateLogged> {
+): Promise<MandateEvent> {
   const reason = reasons[Number(data)] ?? "genesis";
   const timeMs = blockTimestamp == null ? null : blockTimestamp * 1_000;
   const begun = {
@@ -81,7 +81,7 @@ async function describe(
   return { ...begun, voters };
 }
 
-function findRemoved(logs: readonly Logged[], mandate: number): MandateLogged["removed"] {
+function findRemoved(logs: readonly Logged[], mandate: number): MandateEvent["removed"] {
   const removal = logs.find(({ topics }) => topics[0] === memberRemoved && topics[1] === mandate);
   if (removal === undefined) return null;
   const [, , slot, tokenId] = removal.topics;

@@ -1,5 +1,5 @@
 /** Reads lists of any length: each item is passed on as it arrives, and none is kept. */
-import { jsonValuesIn } from "../../runtime/lib/jsonValues.ts";
+import { countJsonValues } from "../../runtime/lib/jsonValues.ts";
 
 /** @returns whether more items are wanted */
 export type TakeItem = (item: unknown) => boolean;
@@ -49,7 +49,7 @@ export async function takeItems(
 
 function parseItem(text: string): unknown {
   // Brackets take the longest to parse, and each counts as a value.
-  if (text.length > itemValuesMax && jsonValuesIn(Buffer.from(text)) > itemValuesMax)
+  if (text.length > itemValuesMax && countJsonValues(Buffer.from(text)) > itemValuesMax)
     throw new Error(`an item has more than ${itemValuesMax} values`);
   return JSON.parse(text);
 }

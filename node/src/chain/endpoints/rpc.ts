@@ -8,8 +8,8 @@ import http from "node:http";
 import https from "node:https";
 import querystring from "node:querystring";
 import { z } from "zod";
-import { answerTo } from "../../runtime/calls/answerTo.ts";
-import { jsonValuesIn } from "../../runtime/lib/jsonValues.ts";
+import { waitForResponse } from "../../runtime/calls/answerTo.ts";
+import { countJsonValues } from "../../runtime/lib/jsonValues.ts";
 import { printable } from "../../runtime/lib/printable.ts";
 import { ChainError, shortened, unreachable } from "../errors.ts";
 import { type TakeItem, takeItems } from "./items.ts";
@@ -118,7 +118,7 @@ export function rpcEndpoint(url: string, position: number, callTimeoutMs: number
     };
     const outgoing = request(address, { method: "POST", headers, signal });
     outgoing.end(body);
-    const answer = await answerTo(outgoing).catch((error: NodeJS.ErrnoException) => {
+    const answer = await waitForResponse(outgoing).catch((error: NodeJS.ErrnoException) => {
       // The endpoint closed an idle connection just as it was used again. This is no failure, so try once more.
       const idleClosed = outgoing.reusedSocket && error.code === "ECONNRESET";
       if (idleClosed && mayRepeat && !signal.aborted) return null;
@@ -189,7 +189,7 @@ async function readText(answer: http.IncomingMessage): Promise<string> {
     chunks.push(chunk);
   }
   const text = Buffer.concat(chunks);
-  if (jsonValuesIn(text) > valuesMax)
+  if (countJsonValues(text) > valuesMax)
     throw new TooMuch(`the answer has more than ${valuesMax} values`);
   return text.toString("utf8");
 }

@@ -5,7 +5,7 @@
 
 import type { Mined, Outgoing } from "../../framework/service.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
-import type { SharedWallet, Signed } from "../../runtime/hosting/sharedWallet.ts";
+import type { SharedWallet, SignedTransaction } from "../../runtime/hosting/sharedWallet.ts";
 import { failover } from "../endpoints/failover.ts";
 import { answerAs, type Endpoint, hexCount } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
@@ -79,7 +79,7 @@ function walletsOn(
     gas: bigint,
     nonce: number,
     fees: Fees,
-  ): Signed {
+  ): SignedTransaction {
     const { chainId } = options;
     const { to, data, value } = requestOf(outgoing);
     const unsigned = { chainId, to, data, value: BigInt(value), gas, nonce, fees };
@@ -104,7 +104,7 @@ function walletsOn(
       const nonce = Math.max(nonceMin, mined);
       return signedBy(wallet, outgoing, gas, nonce, within(feeMax, market));
     },
-    async raise(outgoing, before) {
+    async raiseFee(outgoing, before) {
       const { gas, market, feeMax } = await priced(wallet, outgoing);
       const fees = replacing(feesOf(before), market, feeMax);
       if (fees === null) {
@@ -119,7 +119,7 @@ function walletsOn(
 
 async function sendAny(
   delivery: Delivery,
-  signed: readonly Signed[],
+  signed: readonly SignedTransaction[],
   timeoutMs: number,
 ): Promise<Mined | null> {
   const last = signed.at(-1);
@@ -152,6 +152,6 @@ function requestOf({ to, data = "0x", value = "0" }: Outgoing) {
   return { to: to as `0x${string}`, data: data as `0x${string}`, value: hex };
 }
 
-function feesOf({ maxFeePerGas, maxPriorityFeePerGas }: Signed): Fees {
+function feesOf({ maxFeePerGas, maxPriorityFeePerGas }: SignedTransaction): Fees {
   return { maxFeePerGas: BigInt(maxFeePerGas), maxPriorityFeePerGas: BigInt(maxPriorityFeePerGas) };
 }

@@ -1,7 +1,7 @@
-/** The rollback check of a cold start. The anchor on the chain limits how much of the log old disks can take away. */
+/** The rollback check of a cold start. The anchor on the chain limits how far a restart from old disks can roll the log back. */
 import type { Effect } from "../effect.ts";
 import type { Append } from "../message.ts";
-import type { Adopted } from "../replication/mergeEntries.ts";
+import type { AdoptedLog } from "../replication/mergeEntries.ts";
 import {
   emit,
   type Gathering,
@@ -19,7 +19,7 @@ import { rootOf } from "./merkle.ts";
  * For an anchor before the first entry that is kept, the length alone is checked: its root can no longer be computed,
  * and whatever a snapshot replaced was committed.
  */
-export function missesAnchor(replica: Replica, { last, entries }: Adopted): Rollback | null {
+export function findRollback(replica: Replica, { last, entries }: AdoptedLog): Rollback | null {
   const anchor = replica.view?.anchor ?? null;
   if (anchor === null || anchor.index <= replica.log.before.index) return null;
   const rollback = { anchorIndex: anchor.index, lastIndex: last.index };
@@ -32,14 +32,14 @@ export function missesAnchor(replica: Replica, { last, entries }: Adopted): Roll
 /** Logs the refusal once per log: further promises may still bring a longer one. */
 export function refuseRollback(replica: Replica, leadership: Gathering, rollback: Rollback): Step {
   if (leadership.rollback?.lastIndex === rollback.lastIndex) return stay(replica);
-  return emit({ ...replica, leadership: { ...leadership, rollback } }, noteOf(rollback));
+  return emit({ ...replica, leadership: { ...leadership, rollback } }, rollbackNote(rollback));
 }
 
 /**
  * Each member checks the anchor itself, because the leader's endpoint may hide it. A cold start needs this member's
- * ack. So unless every endpoint lies, no cluster goes on from a log that lacks the anchor.
+ * ack. So unless every endpoint lies, no cluster continues from a log that lacks the anchor.
  *
- * @returns null when this member may take the entries
+ * @returns null when this member may accept the entries
  */
 export function refuseColdStart(replica: Replica, message: Append): Step | null {
   const { following, view } = replica;
@@ -53,13 +53,13 @@ export function refuseColdStart(replica: Replica, message: Append): Step | null 
   if (view?.anchor?.beginning === start.body.beginning) return null;
   const entries = message.entries.slice(0, at);
   const last = entries.at(-1) ?? message.previous;
-  const rollback = missesAnchor(replica, { last, entries });
+  const rollback = findRollback(replica, { last, entries });
   if (rollback === null) return null;
   const refusing = { ...replica, following: { ...following, rollback } };
-  return following.rollback === null ? emit(refusing, noteOf(rollback)) : stay(refusing);
+  return following.rollback === null ? emit(refusing, rollbackNote(rollback)) : stay(refusing);
 }
 
-function noteOf({ lastIndex, ...rollback }: Rollback): Effect {
+function rollbackNote({ lastIndex, ...rollback }: Rollback): Effect {
   const anchorIndex = rollback.anchorIndex ?? 0;
   const missingEntries = Math.max(anchorIndex - lastIndex, 0);
   return {

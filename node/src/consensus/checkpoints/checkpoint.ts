@@ -3,8 +3,8 @@ import type { Hash, MemberId } from "../state/ids.ts";
 
 export type Checkpoint = {
   /**
-   * In the log, the contract's newest beginning, as named by the last term-start. As signed, what tells the log from all
-   * others (`nameOfLog`).
+   * In the log: the contract's newest beginning, as named by the last term-start. When signed: the name that
+   * distinguishes this log from all others (`nameOfLog`).
    */
   readonly beginning: Hash;
   /** Index of the last entry that it covers, which is the size of the Merkle tree. */
@@ -36,7 +36,7 @@ export type OpenCheckpoint = {
   readonly signatures: ReadonlyMap<MemberId, string>;
 };
 
-export type Unsigned = {
+export type UnsignedCheckpoint = {
   readonly checkpoint: Checkpoint;
   /** The beginning of the log that holds it. */
   readonly logBeginning: Hash;
@@ -48,19 +48,19 @@ export type Certification = {
   /** The newest checkpoint that a quorum of the roster signed. */
   readonly certificate: Certificate | null;
   /**
-   * A committed checkpoint that was found right, but that may not be signed with
+   * A committed checkpoint whose root was verified, but that may not be signed with
    * the current view of the contract.
    */
-  readonly unsigned: Unsigned | null;
+  readonly unsigned: UnsignedCheckpoint | null;
   readonly own: SignedCheckpoint | null;
-  readonly toldMs: number;
+  readonly lastSentMs: number;
   /** When the contract's anchor last changed, or this leader last asked for one. */
   readonly anchoredMs: number;
 };
 
 export function noCertification(nowMs: number): Certification {
   const none = { open: [], certificate: null, unsigned: null, own: null };
-  return { ...none, toldMs: nowMs, anchoredMs: nowMs };
+  return { ...none, lastSentMs: nowMs, anchoredMs: nowMs };
 }
 
 export function isSameCheckpoint(a: Checkpoint, b: Checkpoint): boolean {

@@ -1,9 +1,9 @@
 /**
  * The Merkle tree over a replica's log, kept as frontiers: one where the log begins, and one at
- * some of the later checkpoints. They cover committed entries only, so none is ever taken back.
+ * some of the later checkpoints. They cover committed entries only, so none is ever rolled back.
  */
 import type { Entry } from "../state/entry.ts";
-import { between } from "../state/log.ts";
+import { sliceEntries } from "../state/log.ts";
 import type { Replica } from "../state/replica.ts";
 import { extend, type Frontier } from "./merkle.ts";
 
@@ -24,7 +24,7 @@ export function frontierAt(
   const known = trees.findLast((frontier) => frontier.size <= size);
   if (known === undefined) return null;
   const first = entries[0]?.index ?? Number.POSITIVE_INFINITY;
-  const own = between(log, known.size, Math.min(size, first - 1));
+  const own = sliceEntries(log, known.size, Math.min(size, first - 1));
   const others = entries.filter(({ index }) => index > known.size && index <= size);
   const hashes = [...own, ...others].map(({ hash }) => hash);
   const reached = extend(known, hashes, setup.treeHash);
@@ -42,6 +42,6 @@ export function rememberFrontier(replica: Replica, frontier: Frontier): Replica 
 }
 
 /** Drops the frontiers up to `base.size`, after the log lost these entries. */
-export function treesFrom(trees: readonly Frontier[], base: Frontier): readonly Frontier[] {
+export function rebaseFrontiers(trees: readonly Frontier[], base: Frontier): readonly Frontier[] {
   return [base, ...trees.filter(({ size }) => size > base.size)];
 }

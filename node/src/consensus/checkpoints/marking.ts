@@ -18,7 +18,7 @@ import { rootOf } from "./merkle.ts";
 const spacingMs = 250;
 
 /** The entry that the active leader should append now, if any. The returned replica remembers the tree. */
-export function markingDue(replica: Replica): {
+export function nextMarkOrCheckpoint(replica: Replica): {
   readonly replica: Replica;
   readonly bodies: readonly Body[];
 } {
@@ -28,7 +28,7 @@ export function markingDue(replica: Replica): {
   const { at, covered, unmarked, sinceMs } = leadership.marks;
   const isOpen = covered < at;
   // A mark that was compacted away before a checkpoint covered it needs a new one.
-  if (isOpen && at > log.before.index) return checkpointDue(replica, leadership) ?? nothing;
+  if (isOpen && at > log.before.index) return nextCheckpoint(replica, leadership) ?? nothing;
   const ageMs = nowMs - sinceMs;
   const isFull = unmarked >= setup.checkpointEvery && ageMs >= spacingMs;
   const isDue = isFull || ageMs >= setup.checkpointMs;
@@ -36,7 +36,7 @@ export function markingDue(replica: Replica): {
 }
 
 /** The checkpoint for the last mark, once the state hash at that mark is known. */
-function checkpointDue(replica: Replica, { marks }: Leading) {
+function nextCheckpoint(replica: Replica, { marks }: Leading) {
   const { hashed, setup, membership } = replica;
   if (hashed === null || hashed.index !== marks.at) return null;
   const frontier = frontierAt(replica, marks.at);

@@ -1,6 +1,6 @@
 /** A leader's record of the marks in its log. */
 import type { Entry } from "../state/entry.ts";
-import { between, type Log } from "../state/log.ts";
+import { type Log, sliceEntries } from "../state/log.ts";
 
 export type Marks = {
   /** Index of the last mark; 0 if the log holds none. */
@@ -14,12 +14,12 @@ export type Marks = {
 };
 
 /** Reads the marks from the log of a leader that takes over. */
-export function marksIn(log: Log, nowMs: number): Marks {
+export function readMarks(log: Log, nowMs: number): Marks {
   const none: Marks = { at: 0, covered: 0, unmarked: 0, sinceMs: nowMs };
-  return marksAfter(none, between(log, log.before.index, log.last.index), nowMs);
+  return updateMarks(none, sliceEntries(log, log.before.index, log.last.index), nowMs);
 }
 
-export function marksAfter(marks: Marks, entries: readonly Entry[], nowMs: number): Marks {
+export function updateMarks(marks: Marks, entries: readonly Entry[], nowMs: number): Marks {
   let { at, covered, unmarked, sinceMs } = marks;
   for (const { index, body } of entries) {
     if (body.kind === "mark") {

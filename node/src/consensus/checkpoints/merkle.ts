@@ -50,10 +50,10 @@ export function rootOf({ roots }: Frontier, hash: TreeHash): Hash | null {
 /** Root of the perfect subtree over the leaves [start, start + width): a power of two divides start. */
 export type Subtrees = (start: number, width: number) => Hash;
 /** Caches subtree roots. In a committed log the roots of perfect subtrees never change. */
-export type Remember = (start: number, width: number, make: () => Hash) => Hash;
+export type SubtreeCache = (start: number, width: number, make: () => Hash) => Hash;
 
 /** The inclusion path of entry `index` in the tree of `size` leaves, from the leaf up. */
-export function pathOf(
+export function inclusionPath(
   place: { readonly index: number; readonly size: number },
   subtreeAt: Subtrees,
   hash: TreeHash,
@@ -65,7 +65,7 @@ export function pathOf(
   while (end - start > 1) {
     const middle = start + greatestPowerBelow(end - start);
     const inLeft = leaf < middle;
-    path.push(inLeft ? range(middle, end, subtreeAt, hash) : subtreeAt(start, middle - start));
+    path.push(inLeft ? rangeRoot(middle, end, subtreeAt, hash) : subtreeAt(start, middle - start));
     if (inLeft) end = middle;
     else start = middle;
   }
@@ -80,13 +80,13 @@ export function pathOf(
  * @param before where the log begins
  * @param entryHashAt hash of an entry by its index; called only for entries after `before`
  */
-export function subtreesOf(
+export function createSubtreeLookup(
   before: Frontier,
   entryHashAt: (index: number) => Hash,
   hash: TreeHash,
-  remember: Remember = (_start, _width, make) => make(),
+  cache: SubtreeCache = (_start, _width, make) => make(),
 ): Subtrees {
-  const known = placesOf(before);
+  const known = indexSubtrees(before);
   function subtreeAt(start: number, width: number): Hash {
     if (start + width <= before.size) {
       const subtree = known.get(start);
@@ -96,7 +96,7 @@ export function subtreesOf(
     if (width === 1) return hash.leaf(entryHashAt(start + 1));
     const half = width / 2;
     const make = () => hash.node(subtreeAt(start, half), subtreeAt(start + half, half));
-    return remember(start, width, make);
+    return cache(start, width, make);
   }
   return subtreeAt;
 }
@@ -129,7 +129,7 @@ export function rootOfPath(
 }
 
 /** Root of leaves [start, end), the right edge of a tree: perfect subtrees, largest first. */
-function range(start: number, end: number, subtreeAt: Subtrees, hash: TreeHash): Hash {
+function rangeRoot(start: number, end: number, subtreeAt: Subtrees, hash: TreeHash): Hash {
   const roots: Hash[] = [];
   let at = start;
   while (at < end) {
@@ -143,7 +143,7 @@ function range(start: number, end: number, subtreeAt: Subtrees, hash: TreeHash):
 type Subtree = { readonly width: number; readonly root: Hash };
 
 /** The frontier's subtrees by their first leaf. */
-function placesOf({ size, roots }: Frontier): ReadonlyMap<number, Subtree> {
+function indexSubtrees({ size, roots }: Frontier): ReadonlyMap<number, Subtree> {
   const places = new Map<number, Subtree>();
   let start = 0;
   for (const root of roots) {

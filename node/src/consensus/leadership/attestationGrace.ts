@@ -11,12 +11,12 @@ import type { Replica } from "../state/replica.ts";
 /** The grace ends this long after a boot first saw the mandate: a host can make attestation last for ever. */
 export const attestationGraceMs = 60_000;
 
-/** Takes the time since the last tick off the leader's timeout, if attestation took it. */
+/** Excludes the time since the last tick from the leader's timeout, if it was spent on attestation. */
 export function discountAttestation(replica: Replica, before: Replica): Replica {
   const { attesting, suspicion, leadership, setup } = replica;
   if (attesting.length === 0) return replica;
-  const isHeldUp = attesting.some((id) => id === setup.self.member || isAwaited(replica, id));
-  if (!isHeldUp || !isInGrace(replica)) return replica;
+  const isDelayed = attesting.some((id) => id === setup.self.member || isAwaited(replica, id));
+  if (!isDelayed || !isInGrace(replica)) return replica;
   return startTimeoutAt(replica, {
     awakeMs: suspicion.mandateSeenAwakeMs + (replica.awakeMs - before.awakeMs),
     nowMs: (leadership?.sinceMs ?? 0) + (replica.nowMs - before.nowMs),

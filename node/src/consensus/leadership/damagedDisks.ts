@@ -6,31 +6,31 @@
  */
 import type { MemberId } from "../state/ids.ts";
 import { quorumSize } from "../state/quorum.ts";
-import { candidacyOf, emit, type Replica, type Step, stay } from "../state/replica.ts";
+import { asCandidate, emit, type Replica, type Step, stay } from "../state/replica.ts";
 import type { Roster } from "../state/roster.ts";
-import { heardLately } from "./peers.ts";
+import { recentlyHeard } from "./peers.ts";
 
 export type DamagedDisk = { readonly member: MemberId; readonly damageId: string };
 
-/** The marked disks that keep a needed cold start from going on, according to the reports. Empty if none does. */
+/** The marked disks that block a needed cold start, according to the reports. Empty if none does. */
 export function findBlockingDisks(replica: Replica): readonly DamagedDisk[] {
   const { view } = replica;
   if (view === null) return [];
-  const rosters = [view.roster, ...(candidacyOf(replica)?.judged?.joint ?? [])];
+  const rosters = [view.roster, ...(asCandidate(replica)?.judged?.joint ?? [])];
   const disks = rosters.flatMap((roster) => findBlockingDisksIn(replica, roster));
   return [...new Map(disks.map((disk) => [disk.member, disk])).values()];
 }
 
 function findBlockingDisksIn(replica: Replica, roster: Roster): readonly DamagedDisk[] {
   const { coldStart, suspectAfterMs } = replica.setup;
-  const answered = heardLately(replica, roster, suspectAfterMs * 2);
-  const damaged = answered.flatMap(({ boot, damageId }) =>
+  const responding = recentlyHeard(replica, roster, suspectAfterMs * 2);
+  const damaged = responding.flatMap(({ boot, damageId }) =>
     damageId === undefined ? [] : [{ member: boot.member, damageId }],
   );
   const quorum = quorumSize(roster.members.length);
   // With `all`, the cold start waits for the silent members anyway, and their disks may be intact.
-  const givenUp = coldStart === "majority" ? roster.members.length - answered.length : 0;
-  return answered.length >= quorum && damaged.length + givenUp >= quorum ? damaged : [];
+  const abandonedCount = coldStart === "majority" ? roster.members.length - responding.length : 0;
+  return responding.length >= quorum && damaged.length + abandonedCount >= quorum ? damaged : [];
 }
 
 /** A normal boot holds everything that its member has lost, so its disk is intact once these writes are durable. */

@@ -27,11 +27,11 @@ export function fetchFrom(
   const base = positionAt(replica.log, replica.commitIndex);
   if (base === null) return stay(replica);
   const { nowMs: sentMs } = replica;
-  const begun = { ...leadership, stage: "fetching", from, target: last, base, sentMs } as const;
-  return ask(replica, { ...begun, fetched: [] });
+  const fetching = { ...leadership, stage: "fetching", from, target: last, base, sentMs } as const;
+  return sendFetch(replica, { ...fetching, fetched: [] });
 }
 
-function ask(replica: Replica, leadership: Fetching): Step {
+function sendFetch(replica: Replica, leadership: Fetching): Step {
   const { from, term } = leadership;
   const message: Fetch = { kind: "fetch", term, after: fetchedUpTo(leadership) };
   return emit(
@@ -52,12 +52,12 @@ export function onFetched(replica: Replica, from: Boot, { after, entries }: Fetc
   if (leadership.from.bootKey !== from.bootKey) return stay(replica);
   if (fetchedUpTo(leadership).hash !== after.hash) return stay(replica);
   const last = entries.at(-1);
-  if (last === undefined) return stay(setAsideFetched(replica));
+  if (last === undefined) return stay(setAsideLog(replica));
   const more = { ...leadership, fetched: [...leadership.fetched, ...entries] };
-  if (last.index < leadership.target.index) return ask(replica, more);
+  if (last.index < leadership.target.index) return sendFetch(replica, more);
   return last.hash === leadership.target.hash
-    ? stay({ ...replica, leadership: gatheringAgain(more) })
-    : stay(setAsideFetched(replica));
+    ? stay({ ...replica, leadership: resumeGathering(more) })
+    : stay(setAsideLog(replica));
 }
 
 export function onFetchFailed(replica: Replica, from: Boot): Step {
@@ -65,39 +65,42 @@ export function onFetchFailed(replica: Replica, from: Boot): Step {
   if (leadership?.stage !== "fetching" || leadership.from.bootKey !== from.bootKey) {
     return stay(replica);
   }
-  const base = laterBase(replica, leadership);
-  return base === null ? stay(setAsideFetched(replica)) : ask(replica, { ...leadership, base });
+  const base = findLaterBase(replica, leadership);
+  return base === null ? stay(setAsideLog(replica)) : sendFetch(replica, { ...leadership, base });
 }
 
 /**
  * The holder has compacted the entries after this replica's commit index. It still has what it reported as committed,
  * and this replica may hold the same entries without knowing that they are committed.
  */
-function laterBase({ log }: Replica, { from, base, fetched, promises }: Fetching): Position | null {
+function findLaterBase(
+  { log }: Replica,
+  { from, base, fetched, promises }: Fetching,
+): Position | null {
   const known = promises.get(from.bootKey)?.made.commitIndex ?? 0;
   const later = positionAt(log, Math.min(known, log.last.index));
   return fetched.length === 0 && later !== null && later.index > base.index ? later : null;
 }
 
 /** Leaves out a log that can no longer be fetched, if a quorum remains without its promise. */
-export function setAsideFetched(replica: Replica): Replica {
+export function setAsideLog(replica: Replica): Replica {
   const { leadership } = replica;
   if (leadership?.stage !== "fetching") return replica;
   const setAside = new Map(leadership.setAside).set(leadership.from.bootKey, replica.nowMs);
-  return { ...replica, leadership: { ...gatheringAgain(leadership), fetched: [], setAside } };
+  return { ...replica, leadership: { ...resumeGathering(leadership), fetched: [], setAside } };
 }
 
-function gatheringAgain({ from, target, base, sentMs, ...gathered }: Fetching): Gathering {
+function resumeGathering({ from, target, base, sentMs, ...gathered }: Fetching): Gathering {
   return { ...gathered, stage: "gathering" };
 }
 
 /** Tries again, after some time, the logs that were set aside: messages get lost, and holders come back. */
-export function takeUpSetAside(replica: Replica): Replica {
+export function retrySetAsideLogs(replica: Replica): Replica {
   const { leadership, nowMs, setup } = replica;
   if (leadership?.stage !== "gathering" || leadership.setAside.size === 0) return replica;
-  const standing = [...leadership.setAside].filter(
+  const stillSetAside = [...leadership.setAside].filter(
     ([, sinceMs]) => nowMs - sinceMs < setup.suspectAfterMs * setAsideTimeouts,
   );
-  if (standing.length === leadership.setAside.size) return replica;
-  return { ...replica, leadership: { ...leadership, setAside: new Map(standing) } };
+  if (stillSetAside.length === leadership.setAside.size) return replica;
+  return { ...replica, leadership: { ...leadership, setAside: new Map(stillSetAside) } };
 }

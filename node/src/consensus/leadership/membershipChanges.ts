@@ -3,14 +3,14 @@
  * (protocol.md, "Changing the members").
  *
  * Safety depends on the joint quorums of step 4b. Every change can finish because there is only one
- * at a time, by an active leader, on a roster that the chain will not take back.
+ * at a time, by an active leader, on a roster that the chain will not revert.
  */
 import type { Effect } from "../effect.ts";
 import type { ContractView } from "../state/contractView.ts";
 import type { MemberId } from "../state/ids.ts";
 import { isQuorumOfEach, quorumSize } from "../state/quorum.ts";
-import { emit, type Leading, leadingOf, type Replica, type Step, stay } from "../state/replica.ts";
-import { agreedRemoval, isSilentFor, isToGo } from "./removals.ts";
+import { asLeader, emit, type Leading, type Replica, type Step, stay } from "../state/replica.ts";
+import { findRemovalCertificate, isLeaving, isSilentFor } from "./removals.ts";
 
 /** After this many suspicion times, a silent node that waits to become a member is withdrawn. */
 const pendingTimeouts = 3_600;
@@ -24,9 +24,9 @@ export function changeMembers(replica: Replica, inTouch: ReadonlySet<MemberId>):
   if (!isQuorumOfEach([view.roster], inTouch)) return stay(replica);
   if (nowMs - leadership.requestedMs < setup.suspectAfterMs * 2) return stay(replica);
   const change =
-    removal(replica, leadership, view, inTouch) ??
-    admission(replica, leadership, view) ??
-    withdrawal(replica, view);
+    nextRemoval(replica, leadership, view, inTouch) ??
+    nextAdmission(replica, leadership, view) ??
+    nextWithdrawal(replica, view);
   if (change === null) return stay(replica);
   return emit({ ...replica, leadership: { ...leadership, requestedMs: nowMs } }, change);
 }
@@ -34,7 +34,7 @@ export function changeMembers(replica: Replica, inTouch: ReadonlySet<MemberId>):
 /** True when this leader itself must be removed, which only another leader can do. */
 export function mustLeave({ view, setup, refused }: Replica): boolean {
   const { member, bootKey } = setup.self;
-  return view !== null && (isToGo(view, member) || refused.has(bootKey));
+  return view !== null && (isLeaving(view, member) || refused.has(bootKey));
 }
 
 /**
@@ -42,27 +42,27 @@ export function mustLeave({ view, setup, refused }: Replica): boolean {
  * A member stays if the others would have no quorum that is in touch and holds all committed
  * entries: a cold start of the others would not know that it lacks anything.
  */
-function removal(
+function nextRemoval(
   replica: Replica,
   leadership: Leading,
   view: ContractView,
   inTouch: ReadonlySet<MemberId>,
 ): Effect | null {
   const { self } = replica.setup;
-  const live = holding(replica, leadership, inTouch);
+  const live = caughtUpMembers(replica, leadership, inTouch);
   const others = view.roster.members
     .map(({ id }) => id)
-    .filter((id) => id !== self.member && canSpare(view, live, id));
+    .filter((id) => id !== self.member && hasQuorumWithout(view, live, id));
   const member =
     others.find((id) => view.revoked.includes(id)) ??
     others.find((id) => view.departing.includes(id));
   if (member !== undefined) return { kind: "remove", mandate: view.mandate, member };
-  const agreed = others.map((id) => agreedRemoval(replica, leadership, view, id));
+  const agreed = others.map((id) => findRemovalCertificate(replica, leadership, view, id));
   return agreed.find((effect) => effect !== null) ?? null;
 }
 
 /** The members in touch that hold all entries committed one suspicion time ago. */
-function holding(
+function caughtUpMembers(
   { setup }: Replica,
   { progress, goal, startIndex }: Leading,
   inTouch: ReadonlySet<MemberId>,
@@ -73,17 +73,17 @@ function holding(
   return new Set([setup.self.member, ...held].filter((id) => inTouch.has(id)));
 }
 
-function canSpare(
+function hasQuorumWithout(
   { roster }: ContractView,
   live: ReadonlySet<MemberId>,
   member: MemberId,
 ): boolean {
-  const left = roster.members.filter(({ id }) => id !== member);
-  return left.filter(({ id }) => live.has(id)).length >= quorumSize(left.length);
+  const remaining = roster.members.filter(({ id }) => id !== member);
+  return remaining.filter(({ id }) => live.has(id)).length >= quorumSize(remaining.length);
 }
 
 /** A waiting node takes up a slot in the contract, and its machine may be gone for good. */
-function withdrawal(replica: Replica, { mandate, pending }: ContractView): Effect | null {
+function nextWithdrawal(replica: Replica, { mandate, pending }: ContractView): Effect | null {
   const forMs = replica.setup.suspectAfterMs * pendingTimeouts;
   const gone = pending.find(({ id }) => isSilentFor(replica, id, forMs));
   return gone === undefined ? null : { kind: "remove", mandate, member: gone.id };
@@ -93,7 +93,7 @@ function withdrawal(replica: Replica, { mandate, pending }: ContractView): Effec
  * A learner has caught up when it holds all entries committed one suspicion time ago. It must be
  * the boot that it registered: that one has never forgotten anything, so it may count at once.
  */
-function admission(
+function nextAdmission(
   { nowMs, setup, refused }: Replica,
   { progress, goal, startIndex }: Leading,
   view: ContractView,
@@ -108,10 +108,10 @@ function admission(
   return { kind: "admit", mandate: view.mandate, member: ready.id, bootKey: ready.bootKey };
 }
 
-/** Learners must reach this index: the commit index, noted again every suspicion time. */
-export function noteGoal(replica: Replica): Replica {
+/** Learners must reach this index: the commit index, sampled again every suspicion time. */
+export function updateCatchUpGoal(replica: Replica): Replica {
   const { nowMs, setup, commitIndex } = replica;
-  const leadership = leadingOf(replica);
+  const leadership = asLeader(replica);
   if (leadership === null || nowMs - leadership.goal.sinceMs < setup.suspectAfterMs) return replica;
   return {
     ...replica,

@@ -1,10 +1,10 @@
 /** Which peers can be reached, and what they last reported. */
 
-import { signatureTo } from "../checkpoints/checkpointSignatures.ts";
-import type { Answers } from "../input.ts";
+import { sendSignature } from "../checkpoints/checkpointSignatures.ts";
+import type { ResponsivenessChanged } from "../input.ts";
 import type { LogHistory, Report, Status } from "../message.ts";
-import { sendOne } from "../replication/replicate.ts";
-import { isFounded } from "../state/beginning.ts";
+import { sendAppend } from "../replication/replicate.ts";
+import { isKnownBeginning } from "../state/beginning.ts";
 import type { ContractView } from "../state/contractView.ts";
 import { greatestLog } from "../state/greatestLog.ts";
 import {
@@ -18,11 +18,11 @@ import {
   term,
 } from "../state/ids.ts";
 import { isGreater, origin, type Position } from "../state/log.ts";
-import { dropProgress, freshProgress } from "../state/progress.ts";
+import { dropProgress, initialProgress } from "../state/progress.ts";
 import {
   andThen,
+  buildLogHistory,
   emit,
-  logHistoryOf,
   type Peer,
   type Replica,
   type Step,
@@ -31,11 +31,11 @@ import {
 } from "../state/replica.ts";
 import type { Roster } from "../state/roster.ts";
 import { onFirstChannel } from "./attestationGrace.ts";
-import { setAsideFetched } from "./fetch.ts";
-import { prepareOf, tryToAdopt } from "./takeover.ts";
+import { setAsideLog } from "./fetch.ts";
+import { buildPrepare, maybeAdoptLog } from "./takeover.ts";
 
 /** A peer is forgotten after this many suspicion times without a channel or a message. */
-const forgetAfter = 60;
+const forgetAfterTimeouts = 60;
 
 export function onConnected(replica: Replica, boot: Boot): Step {
   const known = replica.peers.get(boot.bootKey);
@@ -46,24 +46,27 @@ export function onConnected(replica: Replica, boot: Boot): Step {
     heardAwakeMs: replica.awakeMs,
     report: known?.report ?? null,
   };
-  const met = withPeer(known === undefined ? onFirstChannel(replica, boot) : replica, peer);
-  const { own } = met.certification;
-  const effects = [sayReport(met, boot), ...(own === null ? [] : [signatureTo(boot, own, false)])];
-  return andThen(emit(met, ...effects), (greeted) => attend(greeted, peer));
+  const updated = withPeer(known === undefined ? onFirstChannel(replica, boot) : replica, peer);
+  const { own } = updated.certification;
+  const effects = [
+    sendReport(updated, boot),
+    ...(own === null ? [] : [sendSignature(boot, own, false)]),
+  ];
+  return andThen(emit(updated, ...effects), (next) => contactAsLeader(next, peer));
 }
 
 /** Sends a leader's next message to a boot that has just become reachable. */
-function attend(replica: Replica, peer: Peer): Step {
+function contactAsLeader(replica: Replica, peer: Peer): Step {
   const { leadership } = replica;
   if (leadership === null) return stay(replica);
   if (leadership.stage === "starting" || leadership.stage === "active") {
-    const progress = { ...freshProgress(replica, peer), mode: "probe" as const };
-    return sendOne(withProgress(replica, leadership, progress), peer.boot.bootKey);
+    const progress = { ...initialProgress(replica, peer), mode: "probe" as const };
+    return sendAppend(withProgress(replica, leadership, progress), peer.boot.bootKey);
   }
   return emit(replica, {
     kind: "send",
     to: peer.boot,
-    message: prepareOf(leadership),
+    message: buildPrepare(leadership),
     after: "durable",
   });
 }
@@ -74,11 +77,14 @@ export function onDisconnected(replica: Replica, boot: Boot): Step {
   const gone = dropProgress(withPeer(replica, { ...known, connected: false }), boot.bootKey);
   const { leadership } = gone;
   return leadership?.stage === "fetching" && leadership.from.bootKey === boot.bootKey
-    ? tryToAdopt(setAsideFetched(gone))
+    ? maybeAdoptLog(setAsideLog(gone))
     : stay(gone);
 }
 
-export function noteAnswers(replica: Replica, { boot, answers }: Answers): Replica {
+export function recordResponsiveness(
+  replica: Replica,
+  { boot, answers }: ResponsivenessChanged,
+): Replica {
   const known = replica.peers.get(boot.bootKey);
   return known === undefined ? replica : withPeer(replica, { ...known, answers });
 }
@@ -99,7 +105,7 @@ export function onReport(replica: Replica, from: Boot, report: Report): Step {
 }
 
 /** Any message counts as a sign of life. */
-export function noteHeard(replica: Replica, from: Boot): Replica {
+export function recordContact(replica: Replica, from: Boot): Replica {
   const known = replica.peers.get(from.bootKey);
   if (known === undefined) {
     return withPeer(onFirstChannel(replica, from), {
@@ -115,17 +121,17 @@ export function noteHeard(replica: Replica, from: Boot): Replica {
     : withPeer(replica, { ...known, heardAwakeMs: replica.awakeMs });
 }
 
-export function reportToAll(replica: Replica): Step {
+export function broadcastReport(replica: Replica): Step {
   const sent = { ...replica, reportedMs: replica.nowMs };
   const reachable = [...replica.peers.values()].filter(({ connected }) => connected);
-  return emit(sent, ...reachable.map(({ boot }) => sayReport(replica, boot)));
+  return emit(sent, ...reachable.map(({ boot }) => sendReport(replica, boot)));
 }
 
-function sayReport(replica: Replica, to: Boot) {
-  return { kind: "send", to, message: reportOf(replica), after: "durable" } as const;
+function sendReport(replica: Replica, to: Boot) {
+  return { kind: "send", to, message: buildReport(replica), after: "durable" } as const;
 }
 
-function reportOf(replica: Replica): Report {
+function buildReport(replica: Replica): Report {
   const { status, view, promised, log, membership, commitIndex, setup } = replica;
   return {
     kind: "report",
@@ -136,13 +142,13 @@ function reportOf(replica: Replica): Report {
     beginning: membership.beginning,
     commitIndex,
     clusterVersionMax: setup.clusterVersionMax,
-    ...logHistoryOf(replica),
+    ...buildLogHistory(replica),
   };
 }
 
 export function forgetSilentPeers(replica: Replica): Replica {
   const { peers, awakeMs, setup } = replica;
-  const since = awakeMs - setup.suspectAfterMs * forgetAfter;
+  const since = awakeMs - setup.suspectAfterMs * forgetAfterTimeouts;
   const silent: BootKey[] = [];
   for (const [bootKey, { connected, heardAwakeMs }] of peers) {
     if (!connected && heardAwakeMs < since) silent.push(bootKey);
@@ -155,15 +161,15 @@ export function forgetSilentPeers(replica: Replica): Replica {
 }
 
 /**
- * A successor must have been heard from within this part of a suspicion time. Members report four times in one, so a
+ * A successor must have been heard from within this fraction of a suspicion time. Members report four times in one, so a
  * member that fell silent together with the leader is on its side of a network partition.
  */
-const freshPart = 1 / 2;
+const freshFraction = 1 / 2;
 
 export type Candidate = LogHistory & {
   readonly boot: Boot;
   readonly slot: number;
-  /** It was heard from just now and it answers, so messages get through both ways. */
+  /** It was heard from just now and it responds, so messages get through both ways. */
   readonly inTouch: boolean;
   readonly status: Status;
   /** The mandate in its view of the contract. */
@@ -179,7 +185,7 @@ export type Candidate = LogHistory & {
  * Members of `roster` heard from within `withinMs`, including this one. Of two boots of a member, the one heard later
  * counts. Refused boots are left out.
  */
-export function heardLately(
+export function recentlyHeard(
   replica: Replica,
   roster: Roster,
   withinMs: number,
@@ -187,27 +193,29 @@ export function heardLately(
   const { setup, peers, refused, awakeMs } = replica;
   const latest = new Map<MemberId, Peer>();
   for (const peer of peers.values()) {
-    const rival = latest.get(peer.boot.member);
+    const otherBoot = latest.get(peer.boot.member);
     if (refused.has(peer.boot.bootKey)) continue;
     if (peer.report === null || awakeMs - peer.heardAwakeMs > withinMs) continue;
-    if (rival === undefined || rival.heardAwakeMs < peer.heardAwakeMs)
+    if (otherBoot === undefined || otherBoot.heardAwakeMs < peer.heardAwakeMs)
       latest.set(peer.boot.member, peer);
   }
   const heard = roster.members.flatMap(({ id, slot }) => {
     if (id === setup.self.member) {
       if (refused.has(setup.self.bootKey)) return [];
-      return [candidateOf(replica, { slot, boot: setup.self, inTouch: true }, reportOf(replica))];
+      return [
+        toCandidate(replica, { slot, boot: setup.self, inTouch: true }, buildReport(replica)),
+      ];
     }
     const peer = latest.get(id);
     if (peer === undefined || peer.report === null) return [];
     const { boot, report, heardAwakeMs } = peer;
-    const inTouch = peer.answers && awakeMs - heardAwakeMs <= setup.suspectAfterMs * freshPart;
-    return [candidateOf(replica, { slot, boot, inTouch }, report)];
+    const inTouch = peer.answers && awakeMs - heardAwakeMs <= setup.suspectAfterMs * freshFraction;
+    return [toCandidate(replica, { slot, boot, inTouch }, report)];
   });
   return emptySuperseded(heard);
 }
 
-/** A log that is greater than the one to go on from is superseded (protocol.md, 10.12), and counts as empty. */
+/** A log that is greater than the one to continue from is superseded (protocol.md, 10.12), and counts as empty. */
 function emptySuperseded(heard: readonly Candidate[]): readonly Candidate[] {
   if (heard.length === 0) return heard;
   const { last } = greatestLog(heard);
@@ -216,15 +224,15 @@ function emptySuperseded(heard: readonly Candidate[]): readonly Candidate[] {
   );
 }
 
-function candidateOf(
+function toCandidate(
   { view }: Replica,
-  who: Pick<Candidate, "boot" | "slot" | "inTouch">,
+  identity: Pick<Candidate, "boot" | "slot" | "inTouch">,
   report: Report,
 ): Candidate {
   const { status, mandate: seen, last, beginning, commitIndex, damageId, superseded } = report;
-  const founded = isFounded(view, beginning);
+  const founded = isKnownBeginning(view, beginning);
   const common = {
-    ...who,
+    ...identity,
     mandate: seen,
     founded,
     ...(damageId === undefined ? {} : { damageId }),
@@ -236,8 +244,8 @@ function candidateOf(
 
 /**
  * Chooses the next leader. Members in touch come first, then those that do not want to leave, then normal boots before
- * recovering ones. Next come members that did not just lead in vain (unless only the log matters), then the greatest
- * log, then the lowest slot. So members that heard the same choose the same.
+ * recovering ones. Next come members that did not just fail to become active as leader (unless only the log matters), then the greatest
+ * log, then the lowest slot. So members that have the same reports choose the same successor.
  */
 export function chooseSuccessor(
   replica: Replica,
@@ -246,7 +254,7 @@ export function chooseSuccessor(
   byLogAlone = false,
 ): Candidate | null {
   const { setup, suspicion } = replica;
-  const eligible = heardLately(replica, view.roster, setup.suspectAfterMs * 2).filter(
+  const eligible = recentlyHeard(replica, view.roster, setup.suspectAfterMs * 2).filter(
     ({ boot }) => !without.has(boot.member) && !view.revoked.includes(boot.member),
   );
   const isLeaving = ({ boot }: Candidate) => view.departing.includes(boot.member);

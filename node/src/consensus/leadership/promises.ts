@@ -10,19 +10,19 @@ import type {
   Refusal,
   RefusalReason,
 } from "../message.ts";
-import { isFounded } from "../state/beginning.ts";
+import { isKnownBeginning } from "../state/beginning.ts";
 import { type Boot, type Hash, type Mandate, type Term, term } from "../state/ids.ts";
 import { batchAfter, positionAt } from "../state/log.ts";
 import {
   andThen,
+  becomeFollower,
+  buildLogHistory,
   emit,
-  endLeadership,
-  logHistoryOf,
   type Replica,
   type Step,
   stay,
 } from "../state/replica.ts";
-import { memberOf } from "../state/roster.ts";
+import { findMember } from "../state/roster.ts";
 
 /**
  * Why `claim` may not be followed. `behind`: the view must be refreshed first. `unconfirmed`: the chain
@@ -37,7 +37,7 @@ export function refuseClaim(
     refuseTerm(replica, from, claim) ??
     (claim.kind === "prepare"
       ? (refuseUnconfirmed(replica, claim.mandate) ?? refuseWhileRecovering(replica, claim.mandate))
-      : refuseLog(replica, claim.mandate, beginningOf(claim)))
+      : refuseLog(replica, claim.mandate, claimedBeginning(claim)))
   );
 }
 
@@ -50,7 +50,7 @@ function refuseTerm(replica: Replica, from: Boot, claim: Claim): RefusalReason |
     view.leader === from.member &&
     view.roster.hash === claim.rosterHash;
   if (!isNamed) return "not-the-leader-by-my-view";
-  // Only the leader that the contract names gets these answers: it then takes a higher term.
+  // Only the leader that the contract names gets these refusals: it then takes a higher term.
   if (promised === null || promised.term < claim.term) return null;
   return promised.term > claim.term ? "higher-term-promised" : "other-boot-promised";
 }
@@ -60,7 +60,7 @@ export function isPromised({ promised }: Replica, to: Boot, inTerm: Term): boole
 }
 
 /** The beginning of the leader's log. */
-export function beginningOf(claim: Exclude<Claim, Prepare>): Hash {
+export function claimedBeginning(claim: Exclude<Claim, Prepare>): Hash {
   return claim.kind === "append" ? claim.beginning : claim.membership.beginning;
 }
 
@@ -73,12 +73,12 @@ function refuseLog(
   claimed: Mandate,
   beginning: Hash,
 ): RefusalReason | "behind" | null {
-  if (beginning === membership.beginning || isFounded(view, beginning)) return null;
+  if (beginning === membership.beginning || isKnownBeginning(view, beginning)) return null;
   return view === null || view.mandate < claimed ? "behind" : "unknown-beginning";
 }
 
 /**
- * The beginning of a log must not be taken back, and the leader's endpoint may have lied about it. So each member
+ * The beginning of a log must not be reverted, and the leader's endpoint may have lied about it. So each member
  * checks for itself that the chain has confirmed it.
  */
 function refuseUnconfirmed({ view, log }: Replica, claimed: Mandate): "unconfirmed" | null {
@@ -97,17 +97,17 @@ function refuseWhileRecovering(
 ): RefusalReason | null {
   if (status === "normal") return null;
   if (view?.mandate !== claimed || view.coldMandate !== claimed) return "recovering";
-  const listed = memberOf(view.roster, setup.self.member);
+  const listed = findMember(view.roster, setup.self.member);
   const isNamed = listed === undefined || listed.bootKey === setup.self.bootKey;
   return isNamed ? null : "recovering";
 }
 
 /** From now on every lower term, and every other boot in this term, is refused. */
-export function bind(replica: Replica, leader: Boot, inTerm: Term): Step {
+export function promiseTo(replica: Replica, leader: Boot, inTerm: Term): Step {
   if (replica.promised?.term === inTerm) return stay(replica);
   const promised = { term: inTerm, leaderBootKey: leader.bootKey };
   const isOutdated = replica.leadership !== null && replica.leadership.term < inTerm;
-  return andThen(isOutdated ? endLeadership(replica) : stay(replica), (freed) =>
+  return andThen(isOutdated ? becomeFollower(replica) : stay(replica), (freed) =>
     emit({ ...freed, promised }, { kind: "persist", writes: [{ kind: "promise", promised }] }),
   );
 }
@@ -125,12 +125,12 @@ export function onPrepare(replica: Replica, from: Boot, { term: inTerm }: Prepar
       last: log.last,
       beginning: membership.beginning,
       commitIndex,
-      ...logHistoryOf(replica),
+      ...buildLogHistory(replica),
     },
   });
 }
 
-export function sayNo(
+export function sendRefusal(
   { promised }: Replica,
   to: Boot,
   inTerm: Term,
@@ -144,8 +144,8 @@ export function sayNo(
 /** Sends entries of the promised log to the leader that has the promise. */
 export function onFetch(replica: Replica, from: Boot, { term: inTerm, after }: Fetch): Step {
   const { log, setup } = replica;
-  const has = positionAt(log, after.index)?.hash === after.hash;
-  const message: Fetched | FetchFailed = has
+  const hasPosition = positionAt(log, after.index)?.hash === after.hash;
+  const message: Fetched | FetchFailed = hasPosition
     ? {
         kind: "fetched",
         term: inTerm,

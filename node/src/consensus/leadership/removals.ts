@@ -1,7 +1,6 @@
 /**
  * Consent to removals (protocol.md, "Changing the members"). A quorum can remove a member whose boot it
- * refuses, or that has been silent for long. Each member signs only what it has found itself, and tells the
- * leader, which alone can remove anyone.
+ * refuses, or that has been silent for long. Each member signs only what it has found itself, and sends the signature to the leader, which alone can remove anyone.
  */
 
 import type { Effect } from "../effect.ts";
@@ -11,16 +10,16 @@ import type { Boot, MemberId } from "../state/ids.ts";
 import { validBoot } from "../state/membership.ts";
 import { isQuorumOfEach } from "../state/quorum.ts";
 import {
+  asLeader,
   type Consent,
   emit,
   type Leading,
-  leadingOf,
   type Replica,
   type Step,
   stay,
 } from "../state/replica.ts";
-import { memberOf } from "../state/roster.ts";
-import { voteEvery, voteLasts } from "./noConfidence.ts";
+import { findMember } from "../state/roster.ts";
+import { voteIntervalHeartbeats, voteTtlHeartbeats } from "./noConfidence.ts";
 
 /**
  * Deadlines are rounded, so that signatures made separately form one certificate. Only clocks that differ by minutes
@@ -28,27 +27,27 @@ import { voteEvery, voteLasts } from "./noConfidence.ts";
  */
 const deadlineStepSeconds = 600;
 
-/** Signs again for as long as the reason lasts: a signature that is not repeated becomes void. */
+/** Signs again for as long as the reason lasts: a signature that is not repeated expires. */
 export function removalTick(replica: Replica): Step {
-  const { view, setup, nowMs, wallMs, objectedMs } = replica;
+  const { view, setup, nowMs, wallMs, removalSignedMs } = replica;
   if (view === null || view.mandate === 0) return stay(replica);
-  if (memberOf(view.roster, setup.self.member) === undefined) return stay(replica);
-  if (nowMs - objectedMs < setup.heartbeatMs * voteEvery) return stay(replica);
+  if (findMember(view.roster, setup.self.member) === undefined) return stay(replica);
+  if (nowMs - removalSignedMs < setup.heartbeatMs * voteIntervalHeartbeats) return stay(replica);
   const deadline = (Math.floor(wallMs / 1000 / deadlineStepSeconds) + 2) * deadlineStepSeconds;
   return emit(
-    { ...replica, objectedMs: nowMs },
-    ...objectionable(replica, view).map(
+    { ...replica, removalSignedMs: nowMs },
+    ...membersToRemove(replica, view).map(
       (member) => ({ kind: "sign-removal", mandate: view.mandate, member, deadline }) as const,
     ),
   );
 }
 
 /** Members whose boot is refused here, and those silent for `REMOVE_AFTER_MS`. */
-function objectionable(replica: Replica, view: ContractView): readonly MemberId[] {
+function membersToRemove(replica: Replica, view: ContractView): readonly MemberId[] {
   const { self, removeAfterMs } = replica.setup;
   return view.roster.members
     .map(({ id }) => id)
-    .filter((id) => id !== self.member && !isToGo(view, id))
+    .filter((id) => id !== self.member && !isLeaving(view, id))
     .filter(
       (id) =>
         isRefused(replica, view, id) ||
@@ -57,7 +56,7 @@ function objectionable(replica: Replica, view: ContractView): readonly MemberId[
 }
 
 /** True if the contract already has the member as revoked or departing, so that no consent is needed. */
-export function isToGo({ revoked, departing }: ContractView, member: MemberId): boolean {
+export function isLeaving({ revoked, departing }: ContractView, member: MemberId): boolean {
   return revoked.includes(member) || departing.includes(member);
 }
 
@@ -67,8 +66,8 @@ function isRefused(
   { roster }: ContractView,
   member: MemberId,
 ): boolean {
-  const speaking = validBoot(membership, roster, member);
-  return speaking !== undefined && refused.has(speaking);
+  const validKey = validBoot(membership, roster, member);
+  return validKey !== undefined && refused.has(validKey);
 }
 
 export function isSilentFor(
@@ -79,8 +78,8 @@ export function isSilentFor(
   return awakeMs - (silentSince.get(member) ?? awakeMs) >= forMs;
 }
 
-/** Notes since when members have been silent, for all that the contract lists. Refused boots do not count as heard. */
-export function noteSilence(replica: Replica): Replica {
+/** Records since when each member that the contract lists has been silent. Refused boots do not count as heard. */
+export function recordSilence(replica: Replica): Replica {
   const { view, peers, refused, setup, awakeMs, silentSince } = replica;
   if (view === null) return replica;
   const inTouch = new Set(
@@ -117,35 +116,35 @@ export function onRemoval(replica: Replica, from: Boot, removal: Removal): Step 
 
 function withConsent(replica: Replica, by: MemberId, removal: Removal): Replica {
   const { awakeMs } = replica;
-  const leadership = leadingOf(replica);
+  const leadership = asLeader(replica);
   if (leadership === null || leadership.mandate !== removal.mandate) return replica;
-  const others = standing(replica, leadership).filter(
+  const others = unexpiredConsents(replica, leadership).filter(
     (other) => other.by !== by || other.message.member !== removal.member,
   );
   const consents = [...others, { by, message: removal, heardAwakeMs: awakeMs }];
   return { ...replica, leadership: { ...leadership, consents } };
 }
 
-function standing({ awakeMs, setup }: Replica, { consents }: Leading): readonly Consent[] {
-  const sinceMs = awakeMs - setup.heartbeatMs * voteLasts;
+function unexpiredConsents({ awakeMs, setup }: Replica, { consents }: Leading): readonly Consent[] {
+  const sinceMs = awakeMs - setup.heartbeatMs * voteTtlHeartbeats;
   return consents.filter(({ heardAwakeMs }) => heardAwakeMs >= sinceMs);
 }
 
 /** The certificate for the removal of `member`, once a quorum has signed one. */
-export function agreedRemoval(
+export function findRemovalCertificate(
   replica: Replica,
   leadership: Leading,
   view: ContractView,
   member: MemberId,
 ): Effect | null {
-  const against = standing(replica, leadership).filter(
+  const against = unexpiredConsents(replica, leadership).filter(
     ({ by, message }) => message.member === member && !view.revoked.includes(by),
   );
   for (const deadline of new Set(against.map(({ message }) => message.deadline))) {
     const agreeing = against.filter(({ message }) => message.deadline === deadline);
     if (!isQuorumOfEach([view.roster], new Set(agreeing.map(({ by }) => by)))) continue;
     const signatures = agreeing
-      .filter(({ by }) => memberOf(view.roster, by) !== undefined)
+      .filter(({ by }) => findMember(view.roster, by) !== undefined)
       .map(({ by, message }) => ({ member: by, signature: message.signature }));
     return { kind: "submit-removal", mandate: view.mandate, member, deadline, signatures };
   }

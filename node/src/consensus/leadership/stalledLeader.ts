@@ -1,4 +1,4 @@
-/** A leader whose disk is stalled hands over, if the others can go on without it (protocol.md, 8.17). */
+/** A leader whose disk is stalled hands over, if the others can continue without it (protocol.md, 8.17). */
 import { isCounted } from "../replication/replicate.ts";
 import { isDiskStalled } from "../state/diskStall.ts";
 import type { MemberId } from "../state/ids.ts";
@@ -13,7 +13,7 @@ export function handOverIfStalled(replica: Replica): Step {
   if (nowMs - leadership.requestedMs < setup.suspectAfterMs * 2) return stay(replica);
 
   // The successor needs a quorum of promises, and this member cannot make one.
-  const writing = followersThatWrite(replica, leadership);
+  const writing = followersWithWorkingDisks(replica, leadership);
   if (!isQuorumOfEach([leadership.roster, view.roster], writing)) return stay(replica);
   const others = view.roster.members.map(({ id }) => id).filter((id) => !writing.has(id));
   const successor = chooseSuccessor(replica, view, new Set(others))?.boot.member;
@@ -32,7 +32,7 @@ export function handOverIfStalled(replica: Replica): Step {
 }
 
 /** An ack waits for all earlier writes, so a recent one shows that the follower's disk works. */
-function followersThatWrite(replica: Replica, leadership: Leading): ReadonlySet<MemberId> {
+function followersWithWorkingDisks(replica: Replica, leadership: Leading): ReadonlySet<MemberId> {
   const { setup, nowMs, refused } = replica;
   const members = [...leadership.progress.values()]
     .filter(({ ackedMs }) => nowMs - ackedMs < setup.suspectAfterMs)

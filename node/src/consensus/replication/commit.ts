@@ -1,7 +1,7 @@
 /** Acts on a prefix of the log once it is known to be committed. */
 
 import { onCheckpointsCommitted } from "../checkpoints/checkpointSignatures.ts";
-import { between } from "../state/log.ts";
+import { sliceEntries } from "../state/log.ts";
 import { dropReplacedRosters } from "../state/membership.ts";
 import { andThen, emit, type Replica, type Step, stay } from "../state/replica.ts";
 
@@ -9,17 +9,17 @@ import { andThen, emit, type Replica, type Step, stay } from "../state/replica.t
 export function commitTo(replica: Replica, index: number): Step {
   const target = Math.min(index, replica.log.last.index);
   if (target <= replica.commitIndex) return stay(replica);
-  const entries = between(replica.log, replica.commitIndex, target);
+  const entries = sliceEntries(replica.log, replica.commitIndex, target);
   const membership = dropReplacedRosters(replica.membership, target);
   const committed = updateStatus({ ...replica, commitIndex: target, membership });
   const applied = emit(committed, { kind: "commit", entries });
   return isReplaced(committed)
-    ? andThen(applied, endIfReplaced)
+    ? andThen(applied, haltIfReplaced)
     : andThen(applied, (known) => onCheckpointsCommitted(known, entries));
 }
 
 /** Call this when the committed part of the log has changed. */
-export function endIfReplaced(replica: Replica): Step {
+export function haltIfReplaced(replica: Replica): Step {
   if (!isReplaced(replica)) return stay(replica);
   return emit(replica, {
     kind: "halt",
@@ -39,8 +39,8 @@ export function updateStatus(replica: Replica): Replica {
     return mayBeAdmitted(replica) ? replica : { ...replica, status: "recovering" };
   }
   const namedAt = replica.membership.namedAt.get(member);
-  const speaks = replica.membership.valid.get(member) === bootKey;
-  const isValid = speaks && namedAt !== undefined && namedAt <= replica.commitIndex;
+  const isValidBoot = replica.membership.valid.get(member) === bootKey;
+  const isValid = isValidBoot && namedAt !== undefined && namedAt <= replica.commitIndex;
   return isValid ? { ...replica, status: "normal" } : replica;
 }
 

@@ -6,37 +6,39 @@ import type { Append } from "../message.ts";
 import type { Boot } from "../state/ids.ts";
 import { positionAt } from "../state/log.ts";
 import { andThen, emit, type Replica, type Step, stay } from "../state/replica.ts";
-import { memberOf } from "../state/roster.ts";
+import { findMember } from "../state/roster.ts";
 import { commitTo, updateStatus } from "./commit.ts";
-import { contradiction, mergeEntries } from "./mergeEntries.ts";
+import { haltOnConflict, mergeEntries } from "./mergeEntries.ts";
 
 export function onAppend(replica: Replica, from: Boot, message: Append): Step {
-  return andThen(hear(replica, from, message), (next) => take(next, from, message));
+  return andThen(recordLeaderContact(replica, from, message), (next) =>
+    handleAppend(next, from, message),
+  );
 }
 
-/** Notes a sign of life from the leader. A boot that has not rejoined yet asks to. */
-export function hear(
+/** Records a sign of life from the leader. A boot that has not rejoined yet requests to rejoin. */
+export function recordLeaderContact(
   replica: Replica,
   from: Boot,
   { term, mandate, active }: Pick<Append, "term" | "mandate" | "active">,
 ): Step {
   const { nowMs, awakeMs, setup } = replica;
   const known = replica.following?.leader.bootKey === from.bootKey ? replica.following : null;
-  const served = known?.term === term && known.active;
+  const wasActive = known?.term === term && known.active;
   const askedMs = known?.term === term ? known.rejoinAskedMs : Number.NEGATIVE_INFINITY;
-  const ask = active && needsRejoin(replica) && nowMs - askedMs >= setup.heartbeatMs * 2;
+  const requestsRejoin = active && needsRejoin(replica) && nowMs - askedMs >= setup.heartbeatMs * 2;
   const following = {
     term,
     mandate,
     leader: from,
-    active: active || served,
+    active: active || wasActive,
     goesOn: !active && known !== null && (known.active || known.goesOn),
     heardMs: nowMs,
-    heardAwakeMs: served && !active ? known.heardAwakeMs : awakeMs,
-    rejoinAskedMs: ask ? nowMs : askedMs,
+    heardAwakeMs: wasActive && !active ? known.heardAwakeMs : awakeMs,
+    rejoinAskedMs: requestsRejoin ? nowMs : askedMs,
     rollback: known?.term === term ? known.rollback : null,
   };
-  const effects: Effect[] = ask
+  const effects: Effect[] = requestsRejoin
     ? [{ kind: "send", to: from, message: { kind: "rejoin-request", term }, after: "durable" }]
     : [];
   return { replica: { ...replica, following }, effects };
@@ -44,21 +46,21 @@ export function hear(
 
 function needsRejoin({ membership, setup, status, view }: Replica): boolean {
   const { member, bootKey } = setup.self;
-  const isMember = view !== null && memberOf(view.roster, member) !== undefined;
+  const isMember = view !== null && findMember(view.roster, member) !== undefined;
   return isMember && status === "recovering" && !membership.named.has(bootKey);
 }
 
-function take(replica: Replica, from: Boot, message: Append): Step {
+function handleAppend(replica: Replica, from: Boot, message: Append): Step {
   const { previous, entries, commitIndex } = message;
-  const mine = positionAt(replica.log, previous.index);
-  if (mine === null && previous.index > replica.log.last.index) {
+  const local = positionAt(replica.log, previous.index);
+  if (local === null && previous.index > replica.log.last.index) {
     return reject(replica, from, message, replica.log.last.index);
   }
-  if (mine !== null && mine.hash !== previous.hash) {
-    if (previous.index <= replica.commitIndex) return contradiction(replica, previous.index);
+  if (local !== null && local.hash !== previous.hash) {
+    if (previous.index <= replica.commitIndex) return haltOnConflict(replica, previous.index);
     return reject(replica, from, message, replica.commitIndex);
   }
-  if (mine === null && previous.index + entries.length <= replica.log.before.index) {
+  if (local === null && previous.index + entries.length <= replica.log.before.index) {
     return reject(replica, from, message, replica.commitIndex);
   }
   const refused = refuseColdStart(replica, message);

@@ -1,56 +1,56 @@
 /** Merges a leader's entries into this replica's log. */
-import { isFounded } from "../state/beginning.ts";
+import { isKnownBeginning } from "../state/beginning.ts";
 import type { Entry } from "../state/entry.ts";
 import type { Hash } from "../state/ids.ts";
-import { append, between, type Position, positionAt, truncate } from "../state/log.ts";
+import { append, type Position, positionAt, sliceEntries, truncate } from "../state/log.ts";
 import { membershipAfter, openMembership } from "../state/membership.ts";
 import { emit, type Replica, type Step, stay } from "../state/replica.ts";
 
 /** A log to adopt. `entries` follow the replica's own, up to `last`; empty when it has them all. */
-export type Adopted = { readonly last: Position; readonly entries: readonly Entry[] };
+export type AdoptedLog = { readonly last: Position; readonly entries: readonly Entry[] };
 
 /**
  * Adds `entries`, which follow a position that this log contains. Entries that match stay: dropping what
- * the leader also has would break the promise of earlier acks. Only a real conflict cuts the log, and
+ * the leader also has would break the promise of earlier acks. Only a real conflict truncates the log, and
  * never at or below the commit index.
  */
 export function mergeEntries(replica: Replica, entries: readonly Entry[]): Step {
   const { log } = replica;
-  const fresh = entries.findIndex(
+  const firstNew = entries.findIndex(
     ({ index, hash }) => index > log.before.index && positionAt(log, index)?.hash !== hash,
   );
-  const missing = fresh < 0 ? [] : entries.slice(fresh);
+  const missing = firstNew < 0 ? [] : entries.slice(firstNew);
   const first = missing[0];
   if (first === undefined) return stay(replica);
 
   const after = first.index - 1;
-  if (after < replica.commitIndex) return contradiction(replica, first.index);
+  if (after < replica.commitIndex) return haltOnConflict(replica, first.index);
   const kept = truncate(replica.log, after);
-  const cut = kept.last.index < replica.log.last.index;
-  const membership = cut ? refold(replica, after) : replica.membership;
+  const isTruncated = kept.last.index < replica.log.last.index;
+  const membership = isTruncated ? membershipAt(replica, after) : replica.membership;
   return emit(
     { ...replica, log: append(kept, missing), membership: membershipAfter(membership, missing) },
     { kind: "persist", writes: [{ kind: "entries", after, entries: missing }] },
   );
 }
 
-/** Cuts the log after `index`, where the adopted log ends. */
-export function cutAfter(replica: Replica, index: number): Step {
+/** Truncates the log after `index`, where the adopted log ends. */
+export function truncateAfter(replica: Replica, index: number): Step {
   if (index >= replica.log.last.index) return stay(replica);
-  if (index < replica.commitIndex) return contradiction(replica, index + 1);
+  if (index < replica.commitIndex) return haltOnConflict(replica, index + 1);
   return emit(
-    { ...replica, log: truncate(replica.log, index), membership: refold(replica, index) },
+    { ...replica, log: truncate(replica.log, index), membership: membershipAt(replica, index) },
     { kind: "persist", writes: [{ kind: "entries", after: index, entries: [] }] },
   );
 }
 
 /** The membership at `index`, which must not be below the snapshot. */
-export function refold({ snapshot, log }: Replica, index: number) {
+export function membershipAt({ snapshot, log }: Replica, index: number) {
   const from = snapshot?.at.index ?? log.before.index;
-  return membershipAfter(openMembership(snapshot), between(log, from, index));
+  return membershipAfter(openMembership(snapshot), sliceEntries(log, from, index));
 }
 
-export function contradiction(replica: Replica, index: number): Step {
+export function haltOnConflict(replica: Replica, index: number): Step {
   return emit(replica, {
     kind: "halt",
     reason: "invariant",
@@ -61,22 +61,22 @@ export function contradiction(replica: Replica, index: number): Step {
 }
 
 /** True when this replica committed entries in a cluster that never existed, so that it can follow no other leader. */
-export function isLost(replica: Replica, beginning: Hash): boolean {
+export function isOnMadeUpLog(replica: Replica, beginning: Hash): boolean {
   const { view, membership, commitIndex } = replica;
   if (beginning === membership.beginning) return false;
-  return !isFounded(view, refold(replica, commitIndex).beginning);
+  return !isKnownBeginning(view, membershipAt(replica, commitIndex).beginning);
 }
 
 /** Ends this process. Its next boot takes over the leader's log, unless this replica has a snapshot of its own. */
-export function endLost(replica: Replica): Step {
+export function haltOnMadeUpLog(replica: Replica): Step {
   const { snapshot, membership } = replica;
-  const what =
+  const problem =
     `the log here began with ${membership.beginning}, which the contract does not show: an endpoint lied to ` +
     "this node";
   return emit(
     replica,
     snapshot === null
-      ? { kind: "halt", reason: "misled", detail: `${what}; its next boot follows the others` }
-      : { kind: "halt", reason: "invariant", detail: `${what}; its disk has to be emptied` },
+      ? { kind: "halt", reason: "misled", detail: `${problem}; its next boot follows the others` }
+      : { kind: "halt", reason: "invariant", detail: `${problem}; its disk has to be emptied` },
   );
 }

@@ -1,11 +1,19 @@
 /** Snapshots for followers whose next entry is no longer in the leader's log. */
 
-import { frontierAt, treesFrom } from "../checkpoints/frontiers.ts";
+import { frontierAt, rebaseFrontiers } from "../checkpoints/frontiers.ts";
 import type { Write } from "../effect.ts";
 import type { StateCaptured } from "../input.ts";
 import type { SnapshotAck, SnapshotChunk } from "../message.ts";
 import type { Boot, BootKey } from "../state/ids.ts";
-import { append, between, compact, entryAt, type Log, logAfter, positionAt } from "../state/log.ts";
+import {
+  append,
+  compact,
+  entryAt,
+  type Log,
+  logAfter,
+  positionAt,
+  sliceEntries,
+} from "../state/log.ts";
 import {
   closedMembership,
   dropReplacedRosters,
@@ -14,23 +22,23 @@ import {
 } from "../state/membership.ts";
 import {
   andThen,
+  asLeader,
   emit,
-  type Incoming,
+  type IncomingSnapshot,
   type Leading,
-  leadingOf,
   type Progress,
   type Replica,
   type Step,
   stay,
   withProgress,
 } from "../state/replica.ts";
-import { room } from "../state/room.ts";
+import { allocate } from "../state/room.ts";
 import type { Snapshot } from "../state/snapshot.ts";
-import { endIfReplaced, updateStatus } from "./commit.ts";
-import { hear } from "./follow.ts";
-import { refold } from "./mergeEntries.ts";
+import { haltIfReplaced, updateStatus } from "./commit.ts";
+import { recordLeaderContact } from "./follow.ts";
+import { membershipAt } from "./mergeEntries.ts";
 
-/** A transfer may take one suspicion time per chunk, and this many more, since it may have to begin again. */
+/** A transfer may take one suspicion time per chunk, and this many more, since it may have to restart. */
 const transferTimeouts = 10;
 
 /** The runtime captured the state at `index`. The snapshot replaces the entries up to there. The same state may
@@ -39,22 +47,25 @@ export function onStateCaptured(replica: Replica, { index, state }: StateCapture
   const { log, snapshot, commitIndex } = replica;
   const at = positionAt(log, index);
   if (at === null || index > commitIndex || index < (snapshot?.at.index ?? 1)) return stay(replica);
-  const membership = closedMembership(dropReplacedRosters(refold(replica, index), index));
-  const kept = compact(log, Math.min(retainedAfter(replica, index), oldestNeeded(replica, index)));
+  const membership = closedMembership(dropReplacedRosters(membershipAt(replica, index), index));
+  const kept = compact(
+    log,
+    Math.min(retainedAfter(replica, index), oldestNeededIndex(replica, index)),
+  );
   const [tree, base] = [frontierAt(replica, index), frontierAt(replica, kept.before.index)];
   if (tree === null || base === null) return stay(replica);
-  const taken: Snapshot = { at, membership, tree, state };
+  const captured: Snapshot = { at, membership, tree, state };
   return emit(
-    { ...replica, snapshot: taken, log: kept, trees: treesFrom(replica.trees, base) },
+    { ...replica, snapshot: captured, log: kept, trees: rebaseFrontiers(replica.trees, base) },
     {
       kind: "persist",
-      writes: [{ kind: "snapshot", snapshot: taken, keepAfter: kept.before.index }],
+      writes: [{ kind: "snapshot", snapshot: captured, keepAfter: kept.before.index }],
     },
   );
 }
 
 /** Maximum size of the entries kept from before a snapshot, for followers that lag a little. */
-function retainedBytesOf({ retainedBytesMax = 64 * 1_024 * 1_024 }: Replica["setup"]): number {
+function retainedBytesLimit({ retainedBytesMax = 64 * 1_024 * 1_024 }: Replica["setup"]): number {
   return retainedBytesMax;
 }
 
@@ -63,7 +74,7 @@ function retainedAfter({ log, setup }: Replica, index: number): number {
   let bytes = 0;
   while (after > Math.max(log.before.index, index - setup.retainedEntries)) {
     bytes += entryAt(log, after)?.bytes.length ?? 0;
-    if (bytes > retainedBytesOf(setup)) break;
+    if (bytes > retainedBytesLimit(setup)) break;
     after -= 1;
   }
   return after;
@@ -73,10 +84,10 @@ function retainedAfter({ log, setup }: Replica, index: number): number {
  * Entries after a snapshot are kept until the follower that was sent it has caught up, or else it would need another
  * snapshot. If it is too slow, or too far behind `index`, it does need one, because the leader's log must fit in memory.
  */
-function oldestNeeded(replica: Replica, index: number): number {
+function oldestNeededIndex(replica: Replica, index: number): number {
   const { log, nowMs, setup } = replica;
-  const neededBytesMax = 2 * retainedBytesOf(setup);
-  const needed = [...(leadingOf(replica)?.progress.values() ?? [])]
+  const neededBytesMax = 2 * retainedBytesLimit(setup);
+  const needed = [...(asLeader(replica)?.progress.values() ?? [])]
     .filter(({ keptUntilMs, ackedMs }) => {
       return nowMs < keptUntilMs && nowMs - ackedMs < setup.suspectAfterMs;
     })
@@ -87,31 +98,31 @@ function oldestNeeded(replica: Replica, index: number): number {
 /** Infinite if the log no longer holds all these entries. */
 function bytesBetween(log: Log, after: number, last: number): number {
   if (after < log.before.index) return Number.POSITIVE_INFINITY;
-  return between(log, after, last).reduce((sum, { bytes }) => sum + bytes.length, 0);
+  return sliceEntries(log, after, last).reduce((sum, { bytes }) => sum + bytes.length, 0);
 }
 
 /** Starts with the newest snapshot, or restarts the one in transfer if it has time left. */
 export function sendSnapshot(replica: Replica, key: BootKey): Step {
   const { nowMs, setup, snapshot } = replica;
-  const leadership = leadingOf(replica);
+  const leadership = asLeader(replica);
   const follower = leadership?.progress.get(key);
   if (leadership === null || follower === undefined || snapshot === null) return stay(replica);
   const chunks = Math.ceil(snapshot.state.length / setup.chunkBytesMax);
-  const isSameAgain = follower.transfer !== null && nowMs < follower.keptUntilMs;
-  const begun: Progress = {
+  const isRetry = follower.transfer !== null && nowMs < follower.keptUntilMs;
+  const current: Progress = {
     ...follower,
-    transfer: { snapshot: isSameAgain ? follower.transfer.snapshot : snapshot, offset: 0 },
-    keptUntilMs: isSameAgain
+    transfer: { snapshot: isRetry ? follower.transfer.snapshot : snapshot, offset: 0 },
+    keptUntilMs: isRetry
       ? follower.keptUntilMs
       : nowMs + setup.suspectAfterMs * (transferTimeouts + chunks),
     sentMs: nowMs,
   };
-  return sendChunk(withProgress(replica, leadership, begun), key);
+  return sendChunk(withProgress(replica, leadership, current), key);
 }
 
 function sendChunk(replica: Replica, key: BootKey): Step {
   const { setup } = replica;
-  const leadership = leadingOf(replica);
+  const leadership = asLeader(replica);
   const follower = leadership?.progress.get(key);
   if (leadership === null || follower === undefined || follower.transfer === null)
     return stay(replica);
@@ -141,33 +152,37 @@ export function onSnapshotAck(
   const follower = leadership.progress.get(from.bootKey);
   if (follower === undefined) return stay(replica);
   const { transfer } = follower;
-  // Answer each step forward once: a repeated ack must not start a second stream of chunks.
+  // Respond to each advance once: a repeated ack must not start a second stream of chunks.
   if (transfer === null || ack.atIndex !== transfer.snapshot.at.index) return stay(replica);
   if (ack.offset <= transfer.offset) return stay(replica);
-  const noted = withProgress(replica, leadership, {
+  const updated = withProgress(replica, leadership, {
     ...follower,
     transfer: { ...transfer, offset: ack.offset },
     sentMs: nowMs,
     ackedMs: nowMs,
   });
-  return ack.offset < transfer.snapshot.state.length ? sendChunk(noted, from.bootKey) : stay(noted);
+  return ack.offset < transfer.snapshot.state.length
+    ? sendChunk(updated, from.bootKey)
+    : stay(updated);
 }
 
 export function onSnapshotChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
   // Only an append says whether its leader is active. A chunk may come from one that is starting.
   const { following } = replica;
   const active = following?.term === chunk.term && following.active;
-  return andThen(hear(replica, from, { ...chunk, active }), (next) => collect(next, from, chunk));
+  return andThen(recordLeaderContact(replica, from, { ...chunk, active }), (next) =>
+    receiveChunk(next, from, chunk),
+  );
 }
 
-function collect(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
-  if (chunk.at.index <= replica.commitIndex) return confirm(replica, from, chunk);
+function receiveChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
+  if (chunk.at.index <= replica.commitIndex) return acknowledgeSnapshot(replica, from, chunk);
   const known = replica.incoming;
   const continues =
     known?.from === from.bootKey &&
     known.at.hash === chunk.at.hash &&
     known.totalBytes === chunk.totalBytes;
-  const begun: Incoming = continues
+  const current: IncomingSnapshot = continues
     ? known
     : {
         from: from.bootKey,
@@ -175,17 +190,19 @@ function collect(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
         membership: chunk.membership,
         tree: chunk.tree,
         totalBytes: chunk.totalBytes,
-        state: room(chunk.totalBytes),
+        state: allocate(chunk.totalBytes),
         offset: 0,
       };
-  const fits = chunk.offset === begun.offset;
-  if (fits) begun.state.set(chunk.bytes, chunk.offset);
-  const incoming = fits ? { ...begun, offset: begun.offset + chunk.bytes.length } : begun;
+  const fits = chunk.offset === current.offset;
+  if (fits) current.state.set(chunk.bytes, chunk.offset);
+  const incoming = fits ? { ...current, offset: current.offset + chunk.bytes.length } : current;
   const held = { ...replica, incoming };
   if (incoming.offset < incoming.totalBytes) return acknowledgeChunk(held, from, chunk);
   const { at, state, hasFiles } = incoming;
   if (hasFiles === true || replica.setup.namesFiles?.(state) !== true) {
-    return andThen(install(held, incoming), (installed) => confirm(installed, from, chunk));
+    return andThen(installSnapshot(held, incoming), (installed) =>
+      acknowledgeSnapshot(installed, from, chunk),
+    );
   }
   const fetching = { ...held, incoming: { ...incoming, deferred: { from, chunk } } };
   return andThen(emit(fetching, { kind: "fetch-files", from, at, state }), (next) =>
@@ -208,10 +225,13 @@ function acknowledgeChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): S
 }
 
 /** The snapshot is committed state. Entries that continue it stay; conflicting ones were never committed. */
-function install(replica: Replica, { at, membership, tree, state }: Incoming): Step {
+function installSnapshot(
+  replica: Replica,
+  { at, membership, tree, state }: IncomingSnapshot,
+): Step {
   const snapshot: Snapshot = { at, membership, tree, state };
   const continues = positionAt(replica.log, at.index)?.hash === at.hash;
-  const suffix = continues ? between(replica.log, at.index, replica.log.last.index) : [];
+  const suffix = continues ? sliceEntries(replica.log, at.index, replica.log.last.index) : [];
   const log: Log = append(logAfter(at), suffix);
   // An install drops the whole log from the disk, and a crash could come before the suffix is written again.
   const writes: Write[] = [
@@ -229,10 +249,10 @@ function install(replica: Replica, { at, membership, tree, state }: Incoming): S
     incoming: null,
   });
   const effects = [{ kind: "persist", writes } as const, { kind: "restore", snapshot } as const];
-  return andThen(emit(installed, ...effects), endIfReplaced);
+  return andThen(emit(installed, ...effects), haltIfReplaced);
 }
 
-function confirm(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
+function acknowledgeSnapshot(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
   return emit(replica, {
     kind: "send",
     to: from,

@@ -22,7 +22,7 @@ export type ContractView = {
   readonly departing: readonly MemberId[];
   /** Nodes that have registered since genesis and are not admitted yet, ascending by slot. */
   readonly pending: readonly Member[];
-  /** The mandate is CONFIRMATIONS blocks deep: the chain is not expected to take it back. */
+  /** The mandate is CONFIRMATIONS blocks deep: the chain is not expected to revert it. */
   readonly confirmed: boolean;
   /** The newest checkpoint on the chain; null if there is none. */
   readonly anchor: Anchor | null;

@@ -1,9 +1,9 @@
 /**
- * Chooses the log to go on from (protocol.md, 4.9 and 10.12).
+ * Chooses the log to continue from (protocol.md, 4.9 and 10.12).
  *
  * Normally that is the greatest by Raft's order. But a host that once was a quorum alone may have kept a process from
  * that time, and can raise its term at will. Its log lacks the cold start that replaced it, and the other logs show that
- * this cold start was committed. Only the logs are asked which beginning came first: a leader's view may be a lie.
+ * this cold start was committed. Only the logs decide which beginning came first, because a leader's view may be false.
  */
 import type { Hash } from "./ids.ts";
 import { isGreater, type Position } from "./log.ts";

@@ -32,7 +32,7 @@ export function append(log: Log, entries: readonly Entry[]): Log {
   const length = log.last.index - log.before.index;
   const shared = log.shared.length === length ? log.shared : log.shared.slice(0, length);
   for (const entry of entries) shared.push(entry);
-  return { before: log.before, last: positionOf(newest), shared };
+  return { before: log.before, last: toPosition(newest), shared };
 }
 
 /** Keeps entries up to and including `index`. */
@@ -46,7 +46,7 @@ export function truncate(log: Log, index: number): Log {
 export function compact(log: Log, index: number): Log {
   const before = positionAt(log, index);
   if (before === null || index <= log.before.index) return log;
-  return { before, last: log.last, shared: [...between(log, index, log.last.index)] };
+  return { before, last: log.last, shared: [...sliceEntries(log, index, log.last.index)] };
 }
 
 export function entryAt(log: Log, index: number): Entry | undefined {
@@ -59,11 +59,11 @@ export function positionAt(log: Log, index: number): Position | null {
   if (index === log.before.index) return log.before;
   if (index === log.last.index) return log.last;
   const entry = entryAt(log, index);
-  return entry === undefined ? null : positionOf(entry);
+  return entry === undefined ? null : toPosition(entry);
 }
 
 /** Entries after `from`, up to and including `to`. */
-export function between(log: Log, from: number, to: number): Entry[] {
+export function sliceEntries(log: Log, from: number, to: number): Entry[] {
   const end = Math.min(to, log.last.index);
   return log.shared.slice(from - log.before.index, Math.max(end - log.before.index, 0));
 }
@@ -87,6 +87,6 @@ export function isGreater(a: Position, b: Position): boolean {
   return a.term > b.term || (a.term === b.term && a.index > b.index);
 }
 
-function positionOf(entry: Entry): Position {
+function toPosition(entry: Entry): Position {
   return { index: entry.index, term: entry.term, hash: entry.hash };
 }

@@ -1,9 +1,9 @@
 /** A leader's record of one follower boot: its initial value, and how it is forgotten. */
 import type { BootKey } from "./ids.ts";
-import { leadingOf, type Peer, type Progress, type Replica } from "./replica.ts";
+import { asLeader, type Peer, type Progress, type Replica } from "./replica.ts";
 
 /** The initial value assumes a follower that is up to date. */
-export function freshProgress(replica: Replica, { boot, report }: Peer): Progress {
+export function initialProgress(replica: Replica, { boot, report }: Peer): Progress {
   return {
     boot,
     status: report?.status ?? "recovering",
@@ -21,7 +21,7 @@ export function freshProgress(replica: Replica, { boot, report }: Peer): Progres
 
 /** A boot that lost its channel may return with another log position, so it starts over. */
 export function dropProgress(replica: Replica, key: BootKey): Replica {
-  const leadership = leadingOf(replica);
+  const leadership = asLeader(replica);
   if (leadership === null || !leadership.progress.has(key)) return replica;
   const progress = new Map(leadership.progress);
   progress.delete(key);

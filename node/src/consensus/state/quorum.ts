@@ -6,23 +6,26 @@ export function quorumSize(memberCount: number): number {
   return Math.floor(memberCount / 2) + 1;
 }
 
-/** True when `ayes` holds a quorum of each roster. Joint quorums make membership changes safe. */
-export function isQuorumOfEach(rosters: readonly Roster[], ayes: ReadonlySet<MemberId>): boolean {
+/** True when `voters` holds a quorum of each roster. Joint quorums make membership changes safe. */
+export function isQuorumOfEach(rosters: readonly Roster[], voters: ReadonlySet<MemberId>): boolean {
   return rosters.every(({ members }) => {
-    const counted = members.filter(({ id }) => ayes.has(id)).length;
+    const counted = members.filter(({ id }) => voters.has(id)).length;
     return counted >= quorumSize(members.length);
   });
 }
 
-/** True when `ayes` holds every member of each roster. */
-export function isAllOfEach(rosters: readonly Roster[], ayes: ReadonlySet<MemberId>): boolean {
-  return rosters.every(({ members }) => members.every(({ id }) => ayes.has(id)));
+/** True when `voters` holds every member of each roster. */
+export function isAllOfEach(rosters: readonly Roster[], voters: ReadonlySet<MemberId>): boolean {
+  return rosters.every(({ members }) => members.every(({ id }) => voters.has(id)));
 }
 
-/** True when every quorum of each roster has a member in `some`, because the other members are too few for one. */
-export function isInEveryQuorum(rosters: readonly Roster[], some: ReadonlySet<MemberId>): boolean {
+/** True when every quorum of each roster has a member in `subset`, because the other members are too few for one. */
+export function isInEveryQuorum(
+  rosters: readonly Roster[],
+  subset: ReadonlySet<MemberId>,
+): boolean {
   return rosters.every(({ members }) => {
-    const others = members.filter(({ id }) => !some.has(id)).length;
+    const others = members.filter(({ id }) => !subset.has(id)).length;
     return others < quorumSize(members.length);
   });
 }

@@ -13,7 +13,7 @@ export type Member = {
 export type Roster = { readonly hash: Hash; readonly members: readonly Member[] };
 
 /** Builds a roster with its hash, so that a promise can bind to exactly these members. */
-export function rosterOf(members: readonly Member[], digest: Digest): Roster {
+export function createRoster(members: readonly Member[], digest: Digest): Roster {
   // Keep only the fields that the hash covers. Anything else that the caller knows of
   // its members stays out of the log.
   const ordered = members
@@ -23,6 +23,6 @@ export function rosterOf(members: readonly Member[], digest: Digest): Roster {
   return { hash: digest(noHash, asciiBytes(text)), members: ordered };
 }
 
-export function memberOf(roster: Roster, id: MemberId): Member | undefined {
+export function findMember(roster: Roster, id: MemberId): Member | undefined {
   return roster.members.find((member) => member.id === id);
 }

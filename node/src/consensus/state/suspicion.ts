@@ -1,5 +1,5 @@
 /**
- * This member's suspicion of the leader. noConfidence.ts starts it, tells the others, and ends it.
+ * This member's suspicion of the leader. noConfidence.ts starts it, sends it to the others, and ends it.
  */
 
 import type { NoConfidence } from "../message.ts";
@@ -16,7 +16,7 @@ export type Suspicion = {
   readonly mandate: Mandate;
   /** When the view first showed this mandate. */
   readonly mandateSeenMs: number;
-  /** The start of the timeout for its leader to serve. It moves while the chain or attestation holds that up. */
+  /** The start of the timeout for its leader to serve. It moves while the chain or attestation delays it. */
   readonly mandateSeenAwakeMs: number;
   /**
    * Number of successive mandates whose leader never became active. Each doubles the
@@ -32,14 +32,14 @@ export type Suspicion = {
   readonly cause: Cause | null;
   readonly ownVote: NoConfidence | null;
   readonly signingMs: number;
-  readonly toldMs: number;
+  readonly lastSentMs: number;
   readonly votes: ReadonlyMap<MemberId, Vote>;
   readonly quorumMs: number | null;
   readonly submittedMs: number;
   readonly castMs: number | null;
   /**
    * When it withdrew that vote. It withdraws it again later, in case the
-   * vote itself was still on its way.
+   * vote itself was still in flight.
    */
   readonly withdrawnMs: number | null;
 };
@@ -70,7 +70,7 @@ export function noSuspicion(
     cause: null,
     ownVote: null,
     signingMs: Number.NEGATIVE_INFINITY,
-    toldMs: Number.NEGATIVE_INFINITY,
+    lastSentMs: Number.NEGATIVE_INFINITY,
     votes: new Map(),
     quorumMs: null,
     submittedMs: Number.NEGATIVE_INFINITY,

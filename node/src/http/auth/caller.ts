@@ -1,22 +1,22 @@
 /** Identifies the sender of a request, and finds its rights in the store. */
 import { TLSSocket } from "node:tls";
 import { CallError } from "../../runtime/calls/calls.ts";
-import type { Consistency, MayRead, Service } from "../../runtime/service.ts";
+import type { Consistency, MayRead, NodeApi } from "../../runtime/service.ts";
 import { EtcdError, isDenial } from "../../stateMachine/etcd/errors.ts";
 import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
 import { type Rights, rightsOf } from "../../stateMachine/etcd/rights.ts";
-import { only } from "../../store/bytes.ts";
-import { identify, type Shown } from "../etcd/tokens.ts";
+import { singleKey } from "../../store/bytes.ts";
+import { identify, type RequestCredentials } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
 
-/** @throws by its promise: RequestError request.unauthorized */
-export async function callerOf(
-  service: Service,
-  shown: Shown,
+/** Rejects with RequestError request.unauthorized */
+export async function identifyCaller(
+  service: NodeApi,
+  credentials: RequestCredentials,
   consistency: Consistency = "local",
 ): Promise<string | null> {
   try {
-    return await identify(service, shown, consistency);
+    return await identify(service, credentials, consistency);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     const message = "Authorization: expected a token that is valid still";
@@ -31,21 +31,22 @@ export function asCallError(error: unknown): unknown {
   return new CallError({ code: "command.denied", reason }, reason, { cause: error });
 }
 
-/** @throws by its promise: RequestError request.unauthorized */
-export async function rightsFor(
-  service: Service,
-  shown: Shown,
+/** Rejects with RequestError request.unauthorized */
+export async function readCallerRights(
+  service: NodeApi,
+  credentials: RequestCredentials,
   consistency: Consistency = "local",
 ): Promise<Rights> {
-  const caller = await callerOf(service, shown, consistency);
+  const caller = await identifyCaller(service, credentials, consistency);
   return service.store.read(consistency, (_store, _at, lookup) => rightsOf(lookup, caller));
 }
 
-export function readableBy({ requireRead, requireUser, requireRoot }: Rights): MayRead {
+export function createReadFilter({ requireRead, requireUser, requireRoot }: Rights): MayRead {
   return (key, space = "data") => {
     try {
-      if (space === "data") requireRead(only(key));
-      // As in etcd, users may list leases. Strangers may not, because they could keep them alive without a login.
+      if (space === "data") requireRead(singleKey(key));
+      // As in etcd, users may list leases. Anonymous callers may not, because they could keep them alive without a
+      // login.
       else if (key.startsWith(leasePrefix)) requireUser();
       else requireRoot();
       return true;
@@ -57,7 +58,7 @@ export function readableBy({ requireRead, requireUser, requireRoot }: Rights): M
 }
 
 /** For a `catch`: asks callers without credentials to authenticate, and refuses the others. */
-export function refusedTo({ token, socket }: Shown) {
+export function createDenialHandler({ token, socket }: RequestCredentials) {
   return (error: unknown): never => {
     const denied = asCallError(error);
     if (!(denied instanceof CallError) || denied.fault.code !== "command.denied") throw denied;

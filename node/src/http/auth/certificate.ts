@@ -8,50 +8,54 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
-import type { Consistency, Service } from "../../runtime/service.ts";
-import { provesItself, secretKey } from "../../stateMachine/etcd/rights.ts";
+import type { Consistency, NodeApi } from "../../runtime/service.ts";
+import { isSelfAuthenticating, secretKey } from "../../stateMachine/etcd/rights.ts";
 import type { Bytes } from "../../store/bytes.ts";
-import { isCurrent } from "./lifetime.ts";
-import { workloadIn } from "./workloads.ts";
+import { isUnexpired } from "./lifetime.ts";
+import { verifyWorkloadCertificate } from "./workloads.ts";
 
 /** @param socket any kind @returns null without a certificate that an accepted authority signed */
-export async function userOfCertificate(
-  service: Service,
+export async function findCertificateUser(
+  service: NodeApi,
   socket: unknown,
   consistency: Consistency = "local",
   { mayAskLeader = true }: { readonly mayAskLeader?: boolean } = {},
 ): Promise<string | null> {
   if (!(socket instanceof TLSSocket)) return null;
-  const shown = shownOn(socket);
+  const peer = getPeerCertificate(socket);
   const nowMs = service.timeMs();
-  if (shown.kind === "user") return shown.endsMs < nowMs ? null : shown.name;
-  if (!isCurrent(shown.endsMs, nowMs)) return null;
-  const secretBy = (consistency: Consistency) =>
+  if (peer.kind === "user") return peer.endsMs < nowMs ? null : peer.name;
+  if (!isUnexpired(peer.endsMs, nowMs)) return null;
+  const readSecret = (consistency: Consistency) =>
     service.store.read(consistency, (_store, _at, lookup) => lookup(secretKey));
   // A node that lags may not know the members' secret yet.
   const isLast = consistency !== "local" || !mayAskLeader;
-  const secret = (await secretBy(consistency)) ?? (isLast ? null : await secretBy("linearizable"));
+  const secret =
+    (await readSecret(consistency)) ?? (isLast ? null : await readSecret("linearizable"));
   if (secret === null) return null;
-  if (shown.checked?.secret !== secret) {
-    shown.checked = { secret, user: workloadIn(shown.certificate, shown.subject, secret) };
+  if (peer.checked?.secret !== secret) {
+    peer.checked = {
+      secret,
+      user: verifyWorkloadCertificate(peer.certificate, peer.subject, secret),
+    };
   }
-  return shown.checked.user;
+  return peer.checked.user;
 }
 
-/** Whether a connection has no usable certificate. `userOfCertificate` then always returns null for it. */
+/** Whether a connection has no usable certificate. `findCertificateUser` then always returns null for it. */
 export function isAnonymous(socket: unknown): boolean {
-  return !(socket instanceof TLSSocket) || shownOn(socket) === nobody;
+  return !(socket instanceof TLSSocket) || getPeerCertificate(socket) === anonymous;
 }
 
-/** In ms since the Unix epoch. Call `userOfCertificate` for the connection first. */
-export function endOfCertificate(socket: unknown): number {
-  return (socket instanceof TLSSocket ? known.get(socket)?.endsMs : null) ?? 0;
+/** In ms since the Unix epoch. Call `findCertificateUser` for the connection first. */
+export function getCertificateExpiryMs(socket: unknown): number {
+  return (socket instanceof TLSSocket ? peerCertificates.get(socket)?.endsMs : null) ?? 0;
 }
 
 type Subject = { readonly OU?: unknown; readonly CN?: unknown };
-type Shown = { readonly endsMs: number } & Identity;
+type PeerCertificate = { readonly endsMs: number } & Identity;
 type Identity =
-  /** `name` is null for nobody. */
+  /** `name` is null for an anonymous client. */
   | { readonly kind: "user"; readonly name: string | null }
   /** It may be a workload's. The members' secret decides. */
   | {
@@ -61,23 +65,23 @@ type Identity =
       checked: { readonly secret: Bytes; readonly user: string | null } | null;
     };
 
-const known = new WeakMap<TLSSocket, Shown>();
-const nobody: Shown = { kind: "user", name: null, endsMs: Number.POSITIVE_INFINITY };
+const peerCertificates = new WeakMap<TLSSocket, PeerCertificate>();
+const anonymous: PeerCertificate = { kind: "user", name: null, endsMs: Number.POSITIVE_INFINITY };
 
-function shownOn(socket: TLSSocket): Shown {
-  const shown = known.get(socket) ?? read(socket);
-  known.set(socket, shown);
-  return shown;
+function getPeerCertificate(socket: TLSSocket): PeerCertificate {
+  const peer = peerCertificates.get(socket) ?? readPeerCertificate(socket);
+  peerCertificates.set(socket, peer);
+  return peer;
 }
 
-function read(socket: TLSSocket): Shown {
+function readPeerCertificate(socket: TLSSocket): PeerCertificate {
   const certificate = socket.getPeerX509Certificate();
-  if (certificate === undefined) return nobody;
+  if (certificate === undefined) return anonymous;
   const subject: Subject = socket.getPeerCertificate().subject;
   const endsMs = certificate.validToDate.getTime();
   if (!socket.authorized) return { kind: "workload", certificate, subject, checked: null, endsMs };
   // With several names, clients and authorities may mean different ones.
   const { CN: name } = subject;
-  const isName = typeof name === "string" && name !== "" && !provesItself(name);
-  return isName ? { kind: "user", name, endsMs } : nobody;
+  const isName = typeof name === "string" && name !== "" && !isSelfAuthenticating(name);
+  return isName ? { kind: "user", name, endsMs } : anonymous;
 }

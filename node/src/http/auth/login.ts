@@ -12,11 +12,15 @@
 import { utf8ToBytes } from "@noble/hashes/utils";
 import * as Address from "ox/Address";
 import * as PersonalMessage from "ox/PersonalMessage";
-import { quoted, reasonOf } from "../../errors.ts";
+import { getErrorMessage, quoted } from "../../errors.ts";
 import { CallError, overloaded } from "../../runtime/calls/calls.ts";
-import type { Service } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/service.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
-import { type CallContract, contractSignature, signerOfHash } from "../../walletSignature.ts";
+import {
+  type CallContract,
+  recoverHashSigner,
+  verifyContractSignature,
+} from "../../walletSignature.ts";
 import { callMsMax } from "../etcd/context.ts";
 import { giveTokenTo } from "../etcd/tokens.ts";
 import type { JobQueue } from "../load/jobQueue.ts";
@@ -31,19 +35,22 @@ export type Login = {
    * @throws RequestError, CallError
    */
   offer(address: string, site: string): string;
-  /** @returns a token. @throws by its promise: RequestError, CallError */
+  /** @returns a token. Rejects with RequestError, CallError */
   accept(message: string, signature: string): Promise<string>;
-  /** Gives a token to somebody who is already identified, as by a certificate; valid until `endsMs` at most. */
-  give(user: string, endsMs?: number): Promise<string>;
+  /**
+   * Issues a token to a user who is already identified, for example by a certificate. It is valid until `endsMs` at
+   * most.
+   */
+  issueToken(user: string, endsMs?: number): Promise<string>;
 };
 
 /** Time for a person to read and sign a text. */
 const messageMsMax = 300_000;
-/** Anybody can have a contract asked, and endpoints count calls. */
+/** Anybody can trigger a contract call, and RPC endpoints limit the number of calls. */
 const contractCalls = { most: 6, withinMs: 60_000 } as const;
 
 export type LoginOptions = {
-  readonly service: Service;
+  readonly service: NodeApi;
   readonly callContract: CallContract;
   readonly jobs: JobQueue;
   /** The origins of CORS_ORIGINS. */
@@ -53,16 +60,16 @@ export type LoginOptions = {
 export function createLogin(options: LoginOptions, nowMs = () => performance.now()): Login {
   const { service, jobs, origins = [] } = options;
   const nonces = createNonces(messageMsMax, nowMs);
-  const callContract = rationed(options.callContract, nowMs);
+  const callContract = rateLimited(options.callContract, nowMs);
   return {
     offer(address, site) {
       if (!/^0x[0-9a-f]{40}$/i.test(address)) {
         throw invalid("address", `address: expected 0x and 40 hex digits, got ${quoted(address)}`);
       }
       const issuedAt = new Date(service.timeMs()).toISOString();
-      return loginMessage(placeOf(service, origins, site), {
+      return formatLoginMessage(resolveLoginDomain(service, origins, site), {
         address,
-        nonce: nonces.give(),
+        nonce: nonces.issue(),
         issuedAt,
       });
     },
@@ -75,78 +82,86 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
       const isOurs =
         address !== "" &&
         !Number.isNaN(Date.parse(issuedAt)) &&
-        message === loginMessage(placeOf(service, origins, site), { address, nonce, issuedAt });
-      if (!isOurs) throw refused("the message: expected the text that this node gave, unchanged");
+        message ===
+          formatLoginMessage(resolveLoginDomain(service, origins, site), {
+            address,
+            nonce,
+            issuedAt,
+          });
+      if (!isOurs)
+        throw loginRefused("the message: expected the text that this node gave, unchanged");
       if (!(await isSigned(address.toLowerCase(), message, signature.trim().toLowerCase()))) {
-        throw refused(`the signature: expected one of ${address} over the message`);
+        throw loginRefused(`the signature: expected one of ${address} over the message`);
       }
-      if (!nonces.take(nonce)) {
-        throw refused(
+      if (!nonces.consume(nonce)) {
+        throw loginRefused(
           `the nonce: expected one that was given within ${messageMsMax} ms, used once`,
         );
       }
-      return give(address);
+      return issueToken(address);
     },
-    give,
+    issueToken,
   };
 
   async function isSigned(address: string, message: string, signature: string): Promise<boolean> {
     const hash = PersonalMessage.getSignPayload(utf8ToBytes(message));
     // Recovering the signer takes a millisecond, and anybody may ask.
-    if ((await jobs(() => signerOfHash(hash, signature))) === address) return true;
-    return (await contractSignature({ address, hash, signature }, callContract)) !== null;
+    if ((await jobs(() => recoverHashSigner(hash, signature))) === address) return true;
+    return (await verifyContractSignature({ address, hash, signature }, callContract)) !== null;
   }
 
-  function give(user: string, endsMs?: number): Promise<string> {
+  function issueToken(user: string, endsMs?: number): Promise<string> {
     const signal = AbortSignal.timeout(callMsMax);
     const call = { service, caller: null, address: "", signal };
     return giveTokenTo(call, user, endsMs).catch((error: unknown) => {
-      if (error instanceof EtcdError) throw refused(`${user}: ${error.message}`);
+      if (error instanceof EtcdError) throw loginRefused(`${user}: ${error.message}`);
       throw error;
     });
   }
 }
 
-/** The calls throw by their promise: CallError, if there were too many, or the chain does not answer. */
-function rationed(call: CallContract, nowMs: () => number): CallContract {
+/** The calls reject with CallError, if there were too many, or the chain does not respond. */
+function rateLimited(call: CallContract, nowMs: () => number): CallContract {
   let calls: readonly { readonly to: string; readonly atMs: number; isEmpty: boolean }[] = [];
-  const asking = "the signature is not by the address's key, and a contract there cannot be asked";
+  const reasonPrefix =
+    "the signature is not by the address's key, and a contract there cannot be asked";
   return async (to, data) => {
     const { most, withinMs } = contractCalls;
     calls = calls.filter(({ atMs }) => nowMs() - atMs < withinMs);
-    // An address without code answers nothing, whatever the signature: more tries need not use up the allowance.
+    // An address without code returns no data, whatever the signature, so further attempts need not use up the
+    // allowance.
     if (calls.some((earlier) => earlier.to === to && earlier.isEmpty)) return null;
-    if (calls.length >= most) throw overloaded(`${asking} more than ${most} times a minute`);
-    const made = { to, atMs: nowMs(), isEmpty: false };
-    calls = [...calls, made];
-    const answer = await call(to, data).catch((error: unknown) => {
-      const reason = `${asking}: ${reasonOf(error)}`;
+    if (calls.length >= most) throw overloaded(`${reasonPrefix} more than ${most} times a minute`);
+    const record = { to, atMs: nowMs(), isEmpty: false };
+    calls = [...calls, record];
+    const result = await call(to, data).catch((error: unknown) => {
+      const reason = `${reasonPrefix}: ${getErrorMessage(error)}`;
       throw new CallError({ code: "node.unavailable", reason }, reason);
     });
-    made.isEmpty = answer === "0x";
-    return answer;
+    record.isEmpty = result === "0x";
+    return result;
   };
 }
 
 /** The node and the cluster for which a signature is valid. */
-export type Place = {
-  /** The origin of the node that is asked. */
+export type LoginDomain = {
+  /** The origin of the node that handles the sign-in. */
   readonly endpoint: string;
   readonly chainId: number;
   /** The contract's address, 0x-hex. */
   readonly contract: string;
 };
 
-export type Words = {
+export type LoginFields = {
   readonly address: string;
   readonly nonce: string;
   /** In the format of `Date.toISOString`. */
   readonly issuedAt: string;
 };
 
-export function loginMessage(
-  { endpoint, chainId, contract }: Place,
-  { address, nonce, issuedAt }: Words,
+export function formatLoginMessage(
+  { endpoint, chainId, contract }: LoginDomain,
+  { address, nonce, issuedAt }: LoginFields,
 ): string {
   const { host, origin } = new URL(endpoint);
   const ends = new Date(Date.parse(issuedAt) + messageMsMax).toISOString();
@@ -165,14 +180,18 @@ export function loginMessage(
   ].join("\n");
 }
 
-/** Any other site than these could be a stranger's page, which has its visitors sign for this node. */
-function placeOf(service: Service, origins: readonly string[], site: string): Place {
+/** Any other site could be an attacker's page that makes its visitors sign in to this node. */
+function resolveLoginDomain(
+  service: NodeApi,
+  origins: readonly string[],
+  site: string,
+): LoginDomain {
   const { node, chain } = service.status();
   if (node.endpoint === null || chain.id === null || chain.contract === null) {
     const reason = "the node does not know yet which cluster it belongs to";
     throw new CallError({ code: "node.unavailable", reason }, reason);
   }
-  const isTrusted = origins.includes(site) || loopbackNamesOf(node.endpoint).includes(site);
+  const isTrusted = origins.includes(site) || listLoopbackOrigins(node.endpoint).includes(site);
   return {
     endpoint: isTrusted ? site : node.endpoint,
     chainId: chain.id,
@@ -181,12 +200,12 @@ function placeOf(service: Service, origins: readonly string[], site: string): Pl
 }
 
 /** The origins of an endpoint on this machine; none if it is elsewhere. */
-function loopbackNamesOf(endpoint: string): readonly string[] {
+function listLoopbackOrigins(endpoint: string): readonly string[] {
   const { origin, hostname } = new URL(endpoint);
   const names = ["localhost", "127.0.0.1", "[::1]"];
   return names.includes(hostname) ? names.map((name) => origin.replace(hostname, name)) : [];
 }
 
-function refused(message: string): RequestError {
+function loginRefused(message: string): RequestError {
   return new RequestError({ code: "login.refused" }, message);
 }

@@ -21,28 +21,31 @@ export type CertifyClient = (
 
 const keyBytes = 32;
 /** The PKCS #8 prefix of an Ed25519 key (RFC 8410 §7). */
-const beforeKey = Buffer.from("302e020100300506032b657004220420", "hex");
+const pkcs8Prefix = Buffer.from("302e020100300506032b657004220420", "hex");
 const purpose = "dstack-cluster/workloads/v1";
 
-export function authorityBy(secret: Bytes): KeyObject {
-  const own = hkdfSync("sha256", Buffer.from(secret, "latin1"), "", purpose, keyBytes);
-  const key = Buffer.concat([beforeKey, Buffer.from(own)]);
+export function deriveAuthorityKey(secret: Bytes): KeyObject {
+  const seed = hkdfSync("sha256", Buffer.from(secret, "latin1"), "", purpose, keyBytes);
+  const key = Buffer.concat([pkcs8Prefix, Buffer.from(seed)]);
   return createPrivateKey({ key, format: "der", type: "pkcs8" });
 }
 
 /** @param user `appId/composeHash`, or `members/app` */
-export function subjectOf(user: string): { readonly unit: string; readonly name: string } {
+export function toCertificateSubject(user: string): {
+  readonly unit: string;
+  readonly name: string;
+} {
   const [unit = "", name = ""] = user.split("/");
   return { unit, name };
 }
 
 /** @returns the workload that the certificate is for; null if that authority did not sign it */
-export function workloadIn(
+export function verifyWorkloadCertificate(
   certificate: X509Certificate,
   { OU: unit, CN: name }: { readonly OU?: unknown; readonly CN?: unknown },
   secret: Bytes,
 ): string | null {
-  const isOurs = certificate.verify(createPublicKey(authorityBy(secret)));
+  const isOurs = certificate.verify(createPublicKey(deriveAuthorityKey(secret)));
   if (!isOurs) return null;
   return `${String(unit)}/${String(name)}`;
 }

@@ -1,21 +1,26 @@
 /** Lists, raises and disarms etcd's alarm NOSPACE. */
 
-import { idOf } from "../../runtime/report/etcdId.ts";
-import { alarmedIn } from "../../stateMachine/etcd/alarms.ts";
+import { toEtcdId } from "../../runtime/report/etcdId.ts";
+import { readAlarmedMembers } from "../../stateMachine/etcd/alarms.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import type { ValueOf } from "../../stateMachine/etcd/message.ts";
 import { alarmRequest, alarmResponse } from "../../stateMachine/etcd/schema.ts";
 import { type Call, readWithRights } from "./context.ts";
-import { command } from "./method.ts";
+import { executeCommand } from "./method.ts";
 
-type Answer = Partial<ValueOf<typeof alarmResponse>>;
+type AlarmResponse = Partial<ValueOf<typeof alarmResponse>>;
 
-export async function alarm(call: Call, request: ValueOf<typeof alarmRequest>): Promise<Answer> {
+export async function handleAlarm(
+  call: Call,
+  request: ValueOf<typeof alarmRequest>,
+): Promise<AlarmResponse> {
   const { action, memberID } = request;
   await readWithRights(call, "local", (rights) => rights.requireRoot());
   if (action === "GET") {
-    // A member that is cut off answers from its own store.
-    const members = await alarmsAt(call, "linearizable").catch(() => alarmsAt(call, "local"));
+    // A member that is cut off responds from its own store.
+    const members = await listAlarmedMembers(call, "linearizable").catch(() =>
+      listAlarmedMembers(call, "local"),
+    );
     const alarms = members.map((each) => ({ memberID: each, alarm: "NOSPACE" as const }));
     return { alarms: request.alarm === "CORRUPT" ? [] : alarms };
   }
@@ -23,19 +28,26 @@ export async function alarm(call: Call, request: ValueOf<typeof alarmRequest>): 
   if (request.alarm !== "NOSPACE") return {};
   if (action === "DEACTIVATE") {
     const raised = await readWithRights(call, "linearizable", (_rights, _store, _at, lookup) =>
-      alarmedIn(lookup),
+      readAlarmedMembers(lookup),
     );
     if (!raised.includes(memberID)) return {};
   }
-  return command(call, "etcd/alarm", { request: alarmRequest, response: alarmResponse }, request);
+  return executeCommand(
+    call,
+    "etcd/alarm",
+    { request: alarmRequest, response: alarmResponse },
+    request,
+  );
 }
 
 /** The members that have the alarm. This one also has it while the store is full, and nobody has to disarm that. */
-export async function alarmsAt(
+export async function listAlarmedMembers(
   { service }: Call,
   consistency: "linearizable" | "local",
 ): Promise<readonly bigint[]> {
-  const raised = await service.store.read(consistency, (_store, _at, lookup) => alarmedIn(lookup));
-  const full = service.store.size().isFull ? [idOf(service.status().node.wallet)] : [];
+  const raised = await service.store.read(consistency, (_store, _at, lookup) =>
+    readAlarmedMembers(lookup),
+  );
+  const full = service.store.size().isFull ? [toEtcdId(service.status().node.wallet)] : [];
   return [...new Set([...raised, ...full])];
 }

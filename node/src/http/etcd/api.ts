@@ -1,4 +1,4 @@
-/** All calls of etcd's API that have a single answer. */
+/** All calls of etcd's API that have a single response. */
 
 import { electionMethods } from "./elections.ts";
 import { checkHealth } from "./health.ts";

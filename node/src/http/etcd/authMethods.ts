@@ -6,56 +6,56 @@ import type { Message } from "../../stateMachine/etcd/message.ts";
 import {
   isEnabled,
   type Lookup,
-  nameOf,
+  normalizeName,
   type Rights,
-  roleIn,
+  readRole,
+  readRoles,
   rolePrefix,
-  rolesOf,
   userPrefix,
 } from "../../stateMachine/etcd/rights.ts";
 import * as schema from "../../stateMachine/etcd/schema.ts";
-import { type Bytes, startingWith } from "../../store/bytes.ts";
+import { type Bytes, prefixInterval } from "../../store/bytes.ts";
 import { visitKeys } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import { toUtf8 } from "../../store/utf8.ts";
 import { type Call, readWithRights } from "./context.ts";
-import { command, type Headed, type Method, method } from "./method.ts";
-import { type Credentials, hashGiven } from "./passwords.ts";
-import { giveToken } from "./tokens.ts";
+import { executeCommand, type Method, method, type WithHeader } from "./method.ts";
+import { type Credentials, hashCredentials } from "./passwords.ts";
+import { issuePasswordToken } from "./tokens.ts";
 
 const response = schema.headerResponse;
 
-function managed<Request>(service: EtcdCommand, request: Message<Request>): Method {
-  return method(request, response, (call, given) =>
-    command(call, service, { request, response }, given),
+function commandMethod<Request>(service: EtcdCommand, request: Message<Request>): Method {
+  return method(request, response, (call, message) =>
+    executeCommand(call, service, { request, response }, message),
   );
 }
 
 /** Passwords leave this node only as hashes. Only root may have it hash one. */
-function withPassword<Request extends Credentials>(
+function passwordMethod<Request extends Credentials>(
   service: EtcdCommand,
   request: Message<Request>,
 ): Method {
-  return method(request, response, async (call, given) => {
+  return method(request, response, async (call, message) => {
     await readWithRights(call, "linearizable", (rights) => rights.requireRoot());
-    const password = await hashGiven(call, given);
-    return command(call, service, { request, response }, { ...given, password });
+    const password = await hashCredentials(call, message);
+    return executeCommand(call, service, { request, response }, { ...message, password });
   });
 }
 
-function reading<Request, Response extends Headed>(
+function readMethod<Request, Response extends WithHeader>(
   request: Message<Request>,
   schema: Message<Response>,
-  read: (parts: Parts, given: Request) => Partial<Response>,
+  read: (context: ReadContext, message: Request) => Partial<Response>,
 ): Method {
-  return method(request, schema, (call, given) =>
+  return method(request, schema, (call, message) =>
     readWithRights(call, "linearizable", (rights, store, at, lookup) =>
-      read({ call, rights, store, at, lookup }, given),
+      read({ call, rights, store, at, lookup }, message),
     ),
   );
 }
 
-type Parts = {
+type ReadContext = {
   readonly call: Call;
   readonly rights: Rights;
   readonly store: Store;
@@ -63,19 +63,19 @@ type Parts = {
   readonly lookup: Lookup;
 };
 
-function namesIn({ store, at }: Parts, prefix: Bytes): readonly string[] {
+function listNames({ store, at }: ReadContext, prefix: Bytes): readonly string[] {
   const names: string[] = [];
-  visitKeys(store.system, startingWith(prefix), at.system, ({ key }) => {
+  visitKeys(store.system, prefixInterval(prefix), at.system, ({ key }) => {
     return names.push(JSON.parse(key.slice(prefix.length)) as string) > 0;
   });
-  // As etcd has them. The keys are in the order of the names' JSON.
+  // Sorts as etcd does. The keys are in the order of the names' JSON.
   return names.sort((a, b) => (toUtf8(a) < toUtf8(b) ? -1 : 1));
 }
 
 export const authMethods: Readonly<Record<string, Method>> = {
-  "etcdserverpb.Auth/AuthEnable": managed("etcd/auth-enable", schema.emptyRequest),
-  "etcdserverpb.Auth/AuthDisable": managed("etcd/auth-disable", schema.emptyRequest),
-  "etcdserverpb.Auth/AuthStatus": reading(
+  "etcdserverpb.Auth/AuthEnable": commandMethod("etcd/auth-enable", schema.emptyRequest),
+  "etcdserverpb.Auth/AuthDisable": commandMethod("etcd/auth-disable", schema.emptyRequest),
+  "etcdserverpb.Auth/AuthStatus": readMethod(
     schema.authStatusRequest,
     schema.authStatusResponse,
     ({ lookup, at }) => ({ enabled: isEnabled(lookup), authRevision: at.system }),
@@ -83,57 +83,68 @@ export const authMethods: Readonly<Record<string, Method>> = {
   "etcdserverpb.Auth/Authenticate": method(
     schema.authenticateRequest,
     schema.authenticateResponse,
-    async (call, given) => ({ token: await giveToken(call, given) }),
+    async (call, message) => ({ token: await issuePasswordToken(call, message) }),
   ),
-  "etcdserverpb.Auth/UserAdd": withPassword("etcd/user-add", schema.userAddRequest),
-  "etcdserverpb.Auth/UserDelete": managed("etcd/user-delete", schema.userNameRequest),
-  "etcdserverpb.Auth/UserChangePassword": withPassword(
+  "etcdserverpb.Auth/UserAdd": passwordMethod("etcd/user-add", schema.userAddRequest),
+  "etcdserverpb.Auth/UserDelete": commandMethod("etcd/user-delete", schema.userNameRequest),
+  "etcdserverpb.Auth/UserChangePassword": passwordMethod(
     "etcd/user-password",
     schema.userPasswordRequest,
   ),
-  "etcdserverpb.Auth/UserGrantRole": managed("etcd/user-grant-role", schema.userGrantRoleRequest),
-  "etcdserverpb.Auth/UserRevokeRole": managed(
+  "etcdserverpb.Auth/UserGrantRole": commandMethod(
+    "etcd/user-grant-role",
+    schema.userGrantRoleRequest,
+  ),
+  "etcdserverpb.Auth/UserRevokeRole": commandMethod(
     "etcd/user-revoke-role",
     schema.userRevokeRoleRequest,
   ),
-  "etcdserverpb.Auth/UserGet": reading(
+  "etcdserverpb.Auth/UserGet": readMethod(
     schema.userNameRequest,
     schema.userGetResponse,
     ({ call, rights, lookup }, { name }) => {
-      if (nameOf(name) !== call.caller) rights.requireRoot();
-      const roles = rolesOf(lookup, name);
+      if (normalizeName(name) !== call.caller) rights.requireRoot();
+      const roles = readRoles(lookup, name);
       if (roles === null) throw new EtcdError("userNotFound");
       return { roles };
     },
   ),
-  "etcdserverpb.Auth/UserList": reading(schema.emptyRequest, schema.userListResponse, (parts) => {
-    parts.rights.requireRoot();
-    return { users: namesIn(parts, userPrefix) };
-  }),
-  "etcdserverpb.Auth/RoleAdd": managed("etcd/role-add", schema.roleAddRequest),
-  "etcdserverpb.Auth/RoleDelete": managed("etcd/role-delete", schema.roleRequest),
-  "etcdserverpb.Auth/RoleGrantPermission": managed(
+  "etcdserverpb.Auth/UserList": readMethod(
+    schema.emptyRequest,
+    schema.userListResponse,
+    (context) => {
+      context.rights.requireRoot();
+      return { users: listNames(context, userPrefix) };
+    },
+  ),
+  "etcdserverpb.Auth/RoleAdd": commandMethod("etcd/role-add", schema.roleAddRequest),
+  "etcdserverpb.Auth/RoleDelete": commandMethod("etcd/role-delete", schema.roleRequest),
+  "etcdserverpb.Auth/RoleGrantPermission": commandMethod(
     "etcd/role-grant-permission",
     schema.roleGrantPermissionRequest,
   ),
-  "etcdserverpb.Auth/RoleRevokePermission": managed(
+  "etcdserverpb.Auth/RoleRevokePermission": commandMethod(
     "etcd/role-revoke-permission",
     schema.roleRevokePermissionRequest,
   ),
-  "etcdserverpb.Auth/RoleGet": reading(
+  "etcdserverpb.Auth/RoleGet": readMethod(
     schema.roleRequest,
     schema.roleGetResponse,
     ({ call, rights, lookup }, { role: name }) => {
-      const own = call.caller === null ? null : rolesOf(lookup, call.caller);
-      if (own?.includes(name) !== true) rights.requireRoot();
-      const role = roleIn(lookup, name);
+      const callerRoles = call.caller === null ? null : readRoles(lookup, call.caller);
+      if (callerRoles?.includes(name) !== true) rights.requireRoot();
+      const role = readRole(lookup, name);
       if (role === null) throw new EtcdError("roleNotFound");
       const { permissions } = role;
       return { perm: permissions.map(({ type, ...range }) => ({ permType: type, ...range })) };
     },
   ),
-  "etcdserverpb.Auth/RoleList": reading(schema.emptyRequest, schema.roleListResponse, (parts) => {
-    parts.rights.requireRoot();
-    return { roles: namesIn(parts, rolePrefix) };
-  }),
+  "etcdserverpb.Auth/RoleList": readMethod(
+    schema.emptyRequest,
+    schema.roleListResponse,
+    (context) => {
+      context.rights.requireRoot();
+      return { roles: listNames(context, rolePrefix) };
+    },
+  ),
 };

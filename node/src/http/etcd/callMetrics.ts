@@ -12,16 +12,16 @@ const codeNames = [
 export const canceled = codeNames.indexOf("Canceled");
 
 /** The client sends one message here; all other `streams` take more. */
-const asksOnce = new Set([
+const serverStreams = new Set([
   "etcdserverpb.Maintenance/Snapshot",
   "v3electionpb.Election/Observe",
   "grpc.health.v1.Health/Watch",
 ]);
 
-const labelsOf = new Map(
+const labelsByPath = new Map(
   [...Object.keys(calls), ...Object.keys(streams)].map((path) => {
     const [grpc_service = "", grpc_method = ""] = path.split("/");
-    const streaming = asksOnce.has(path) ? "server_stream" : "bidi_stream";
+    const streaming = serverStreams.has(path) ? "server_stream" : "bidi_stream";
     const grpc_type = Object.hasOwn(calls, path) ? "unary" : streaming;
     const labels = { grpc_type, grpc_service, grpc_method };
     return [path, { labels, succeeded: { ...labels, grpc_code: "OK" } }];
@@ -31,8 +31,8 @@ const labelsOf = new Map(
 type Meters = { readonly count: Count; readonly observe: Observe };
 
 /** Dashboards subtract the finished calls from the started ones, so both metrics must exist from the start. */
-export function countFromZero({ count }: Pick<Meters, "count">): void {
-  for (const { labels, succeeded } of labelsOf.values()) {
+export function initializeCallMetrics({ count }: Pick<Meters, "count">): void {
+  for (const { labels, succeeded } of labelsByPath.values()) {
     count("grpc_server_started_total", labels, 0);
     count("grpc_server_handled_total", succeeded, 0);
   }
@@ -40,16 +40,16 @@ export function countFromZero({ count }: Pick<Meters, "count">): void {
 
 /** Counts the start of a call. @returns a function that counts its end by code; only the first time counts */
 export function countCall({ count, observe }: Meters, path: string): (code: number) => void {
-  const known = labelsOf.get(path);
+  const known = labelsByPath.get(path);
   // Not a method of etcd: otherwise anybody could create any number of labels.
   if (known === undefined) return () => undefined;
   const { labels, succeeded } = known;
   const sinceMs = performance.now();
-  let isOver = false;
+  let isCounted = false;
   count("grpc_server_started_total", labels);
   return (code) => {
-    if (isOver) return;
-    isOver = true;
+    if (isCounted) return;
+    isCounted = true;
     const ended = code === 0 ? succeeded : { ...labels, grpc_code: codeNames[code] ?? "Unknown" };
     count("grpc_server_handled_total", ended);
     observe("grpc_server_handling_seconds", (performance.now() - sinceMs) / 1_000, labels);

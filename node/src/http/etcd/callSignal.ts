@@ -1,7 +1,7 @@
 /** Signals the end of a call: its client has gone, or no longer waits. */
 
 /** The reason for every abort. Without one, Node.js would create an error with a stack each time. */
-export const isOver = new Error("the call is over");
+export const callEndedError = new Error("the call is over");
 
 /**
  * Creates a real AbortSignal only if somebody listens to it. Such a signal takes 1 µs and 1 KB of garbage, and most
@@ -13,12 +13,12 @@ export class LazySignal {
 
   abort(): void {
     this.aborted = true;
-    this.#controller?.abort(isOver);
+    this.#controller?.abort(callEndedError);
   }
 
   get nodeSignal(): AbortSignal {
     this.#controller ??= new AbortController();
-    if (this.aborted) this.#controller.abort(isOver);
+    if (this.aborted) this.#controller.abort(callEndedError);
     return this.#controller.signal;
   }
 }
@@ -26,6 +26,6 @@ export class LazySignal {
 export type CallSignal = AbortSignal | LazySignal;
 
 /** A real AbortSignal, to listen to or to pass to Node's own functions. */
-export function nodeSignalOf(signal: CallSignal): AbortSignal {
+export function toAbortSignal(signal: CallSignal): AbortSignal {
   return signal instanceof LazySignal ? signal.nodeSignal : signal;
 }

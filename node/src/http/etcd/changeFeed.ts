@@ -1,8 +1,9 @@
 /**
  * Reads each committed change once, and wakes only the readers whose keys it touches. There is one feed per member.
  *
- * A reader that is up to date joins the feed. The feed files it by its keys and collects its changes, so other changes
- * cost it nothing. A reader that falls behind leaves the feed, and reads the store's history until it can join again.
+ * A reader that is up to date joins the feed. The feed indexes it by its keys and collects its changes, so other
+ * changes cost it nothing. A reader that falls behind leaves the feed, and reads the store's history until it can join
+ * again.
  */
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { StoreAccess } from "../../runtime/service.ts";
@@ -31,7 +32,7 @@ const matchedAtOnce = 1_000;
 
 const feeds = new WeakMap<StoreAccess, ChangeFeed>();
 
-export function feedOf(store: StoreAccess): ChangeFeed {
+export function getChangeFeed(store: StoreAccess): ChangeFeed {
   const feed = feeds.get(store) ?? new ChangeFeed(store);
   feeds.set(store, feed);
   return feed;
@@ -66,7 +67,7 @@ export class ChangeFeed {
   #start({ data }: Store, at: Moment): void {
     this.#unsubscribe = this.#store.subscribe(() => this.#scanSoon());
     if (this.#isScanning) {
-      // A scan for earlier readers is still under way, and commits may have been missed since they left.
+      // A scan for earlier readers is still in flight, and commits may have been missed since they left.
       this.#isDue = true;
       return;
     }

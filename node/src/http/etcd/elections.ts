@@ -1,8 +1,11 @@
-/** Locks and elections share one queue. In an election, places have a value that all may read. */
+/**
+ * etcd's Lock and Election services. Both use the same kind of queue. In an election, each entry has a value that
+ * everybody may read.
+ */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
-import { keyValueOf, readValues } from "../../stateMachine/etcd/keyValues.ts";
+import { readValues, toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
 import * as schema from "../../stateMachine/etcd/queueSchema.ts";
 import { deleteRangeRequest } from "../../stateMachine/etcd/schema.ts";
@@ -12,14 +15,14 @@ import type { Version } from "../../store/version.ts";
 import { readWithRights } from "./context.ts";
 import { type Method, method } from "./method.ts";
 import { deleteRange } from "./methods.ts";
-import { deletionOf, putOf, queueOf, takeTurn, whileHeld } from "./queue.ts";
+import { deleteOp, enqueueAndWait, executeIfHeld, getQueueInterval, putOp } from "./queue.ts";
 
-const waiting = (each: Method): Method => ({ ...each, isWaiting: true });
+const blockingMethod = (each: Method): Method => ({ ...each, isBlocking: true });
 
 export const electionMethods: Readonly<Record<string, Method>> = {
-  "v3lockpb.Lock/Lock": waiting(
+  "v3lockpb.Lock/Lock": blockingMethod(
     method(schema.lockRequest, schema.lockResponse, async (call, { name, lease }) => {
-      const { key } = await takeTurn(call, { name, lease, value: noBytes }, "lockLost");
+      const { key } = await enqueueAndWait(call, { name, lease, value: noBytes }, "lockLost");
       return { key };
     }),
   ),
@@ -31,9 +34,9 @@ export const electionMethods: Readonly<Record<string, Method>> = {
       return { header };
     },
   ),
-  "v3electionpb.Election/Campaign": waiting(
+  "v3electionpb.Election/Campaign": blockingMethod(
     method(schema.campaignRequest, schema.campaignResponse, async (call, request) => {
-      const { key, since, lease } = await takeTurn(call, request, "notElected");
+      const { key, since, lease } = await enqueueAndWait(call, request, "notElected");
       return { leader: { name: request.name, key, rev: since, lease } };
     }),
   ),
@@ -42,8 +45,9 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     schema.proclaimResponse,
     async (call, { leader, value }) => {
       if (leader === null) throw new EtcdError("leaderMissing");
-      const place = { ...leader, since: leader.rev };
-      if (!(await whileHeld(call, place, putOf(place, value)))) throw new EtcdError("notElected");
+      const entry = { ...leader, since: leader.rev };
+      if (!(await executeIfHeld(call, entry, putOp(entry, value))))
+        throw new EtcdError("notElected");
       return {};
     },
   ),
@@ -52,16 +56,16 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     schema.leaderResponse,
     async (call, { name }) => {
       const first = await readWithRights(call, "linearizable", (rights, { data }, at) => {
-        rights.requireRead(queueOf(name));
+        rights.requireRead(getQueueInterval(name));
         let oldest: Version | null = null;
-        visitKeys(data, queueOf(name), at.data, (version) => {
+        visitKeys(data, getQueueInterval(name), at.data, (version) => {
           if (version.createRevision < (oldest?.createRevision ?? Infinity)) oldest = version;
           return true;
         });
         return oldest;
       });
       if (first === null) throw new EtcdError("nobodyElected");
-      const kv = keyValueOf(first);
+      const kv = toKeyValue(first);
       await clientWork.runSteps(readValues([kv]));
       return { kv };
     },
@@ -72,7 +76,7 @@ export const electionMethods: Readonly<Record<string, Method>> = {
     async (call, { leader }) => {
       if (leader === null) throw new EtcdError("leaderMissing");
       // If it no longer leads, there is nothing to resign. That is no error.
-      await whileHeld(call, { ...leader, since: leader.rev }, deletionOf(leader));
+      await executeIfHeld(call, { ...leader, since: leader.rev }, deleteOp(leader));
       return {};
     },
   ),

@@ -10,18 +10,18 @@ const fragmentBytesMax = 1_048_576;
 
 type Fragment = Pick<WatchResponse, "events" | "fragment">;
 
-export function* fragmentsOf(events: readonly Event[]): Generator<Fragment, void> {
-  let [begin, bytes] = [0, 0];
+export function* splitIntoFragments(events: readonly Event[]): Generator<Fragment, void> {
+  let [start, bytes] = [0, 0];
   for (const [at, each] of events.entries()) {
-    const size = sizeOf(each);
+    const size = measureEvent(each);
     bytes += size;
-    if (bytes <= fragmentBytesMax || at === begin) continue;
-    yield { events: events.slice(begin, at), fragment: true };
-    [begin, bytes] = [at, size];
+    if (bytes <= fragmentBytesMax || at === start) continue;
+    yield { events: events.slice(start, at), fragment: true };
+    [start, bytes] = [at, size];
   }
-  yield { events: events.slice(begin), fragment: false };
+  yield { events: events.slice(start), fragment: false };
 }
 
-export function sizeOf({ kv, prev_kv }: Event): number {
+export function measureEvent({ kv, prev_kv }: Event): number {
   return [kv, prev_kv].reduce((sum, each) => sum + (each === null ? 0 : measureKeyValue(each)), 0);
 }

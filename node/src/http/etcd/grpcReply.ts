@@ -1,4 +1,4 @@
-/** Sends the answers of gRPC calls: messages, and the final status. */
+/** Sends the responses of gRPC calls: messages, and the final status. */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Count } from "../../runtime/ports.ts";
@@ -19,12 +19,12 @@ import {
   writeMessageHead,
 } from "../http2/stream.ts";
 import type { Failure } from "./context.ts";
-import { framed } from "./messages.ts";
+import { frameMessage } from "./messages.ts";
 import { type ReadAhead, startReadAhead } from "./readAhead.ts";
 import { sendBacklog } from "./sendBacklog.ts";
 
-/** The stream for a call's answers, with the metrics that count them. */
-export type Line = { readonly stream: Stream; readonly count: Count };
+/** The stream for a call's responses, with the metrics that count them. */
+export type ReplyChannel = { readonly stream: Stream; readonly count: Count };
 
 const head = Buffer.concat([
   literal(":status", "200"),
@@ -35,43 +35,48 @@ const succeeded = literal("grpc-status", "0");
 const messageCharactersMax = 8_192;
 
 /**
- * Sends the only answer of a call that succeeded.
+ * Sends the only response of a call that succeeded.
  *
  * @param message may be a view, because it is copied
- * @param hasRoom the answer has room of its own, so unread bytes do not count towards `sendBacklog`
+ * @param hasRoom the response has its own share of the response budget, so unread bytes do not count towards
+ * `sendBacklog`
  */
 export function replyOnce(
-  line: Line,
+  channel: ReplyChannel,
   message: Uint8Array,
   { hasRoom }: { readonly hasRoom: boolean },
 ): void {
-  const { stream } = line;
+  const { stream } = channel;
   if (replyWhole(stream, { head, message, trailers: succeeded })) {
-    countSent(line, message);
+    countSent(channel, message);
     return;
   }
   replyHead(stream);
   if (hasRoom) {
-    countSent(line, message);
-    send(stream, framed(message));
-  } else sendMessage(line, message);
+    countSent(channel, message);
+    send(stream, frameMessage(message));
+  } else sendMessage(channel, message);
   finish(stream, succeeded);
 }
 
-/** A message that is encoded while it is sent, no faster than the client takes it. */
+/** A message that is encoded while it is sent, no faster than the client reads it. */
 export type LongMessage = {
-  /** Call this when the client has taken everything that was queued, or is gone. */
-  goOn(): void;
+  /** Call this when the client has read everything that was queued, or is gone. */
+  resume(): void;
   sentBytes(): number;
   /** Resolves once the last part is queued, or the client is gone. Rejects if a value cannot be read. */
   readonly sent: Promise<void>;
 };
 
-/** As much as the answer room counts for a long answer. */
-const keptBytesMax = 2 * 1_024 * 1_024;
+/** As much as the response budget counts for a long response. */
+const bufferedBytesMax = 2 * 1_024 * 1_024;
 
-export function sendLong(line: Line, schema: Message<unknown>, value: unknown): LongMessage {
-  const { stream } = line;
+export function sendLong(
+  channel: ReplyChannel,
+  schema: Message<unknown>,
+  value: unknown,
+): LongMessage {
+  const { stream } = channel;
   let parts: Iterator<Uint8Array> = encodeParts(schema, value);
   let sentBytes = 0;
   let wake = (): void => undefined;
@@ -80,29 +85,29 @@ export function sendLong(line: Line, schema: Message<unknown>, value: unknown): 
   function* sendHead(values: ReadAhead): Steps<void> {
     let length = 0;
     const measured = yield* values.blank();
-    let kept: Uint8Array[] | null = measured === value ? [] : null;
+    let buffered: Uint8Array[] | null = measured === value ? [] : null;
     for (const part of encodeParts(schema, measured)) {
       if (stream.isClosed) return;
       length += part.length;
-      if (length > keptBytesMax) kept = null;
-      kept?.push(part);
-      // Counts as progress: the client has nothing to take yet.
+      if (length > bufferedBytesMax) buffered = null;
+      buffered?.push(part);
+      // Counts as progress: the client has nothing to read yet.
       sentBytes += 1;
       yield;
     }
-    parts = kept?.values() ?? parts;
+    parts = buffered?.values() ?? parts;
     const messageHead = Buffer.alloc(messageHeadBytes);
     writeMessageHead(messageHead, 0, length);
     send(stream, messageHead);
   }
 
-  /** @returns a promise that resolves when the client takes more; null after the last part */
-  function* sendWhileTaken(values: ReadAhead): Steps<{ readonly taken: Promise<void> } | null> {
+  /** @returns a promise that resolves when the client reads more; null after the last part */
+  function* sendUntilBlocked(values: ReadAhead): Steps<{ readonly taken: Promise<void> } | null> {
     for (;;) {
       yield* values.load();
       const part = parts.next();
       if (part.done === true || stream.isClosed) return null;
-      countSent(line, part.value);
+      countSent(channel, part.value);
       sentBytes += part.value.length;
       if (!send(stream, part.value)) {
         const { promise: taken, resolve } = Promise.withResolvers<void>();
@@ -118,7 +123,7 @@ export function sendLong(line: Line, schema: Message<unknown>, value: unknown): 
     try {
       await clientWork.runSteps(sendHead(values));
       for (;;) {
-        const paused = await clientWork.runSteps(sendWhileTaken(values));
+        const paused = await clientWork.runSteps(sendUntilBlocked(values));
         if (paused === null) return;
         await paused.taken;
       }
@@ -127,48 +132,48 @@ export function sendLong(line: Line, schema: Message<unknown>, value: unknown): 
     }
   }
 
-  return { goOn: () => wake(), sentBytes: () => sentBytes, sent: sendAll() };
+  return { resume: () => wake(), sentBytes: () => sentBytes, sent: sendAll() };
 }
 
-/** Sent before the first message of a call with several answers. */
+/** Sent before the first message of a call with several responses. */
 export function replyHead(stream: Stream): void {
   reply(stream, head, { isLast: false });
 }
 
 /** @returns false if the client lags; `drain` is called once it has caught up */
-export function sendMessage(line: Line, message: Uint8Array): boolean {
-  const { stream } = line;
-  countSent(line, message);
-  if (send(stream, framed(message))) return true;
+export function sendMessage(channel: ReplyChannel, message: Uint8Array): boolean {
+  const { stream } = channel;
+  countSent(channel, message);
+  if (send(stream, frameMessage(message))) return true;
   sendBacklog.track(stream, {
     address: stream.wire.address,
     bytes: waitingBytesOf(stream),
-    cut: () => reset(stream, codes.internal),
+    disconnect: () => reset(stream, codes.internal),
   });
   return false;
 }
 
 /** @param failure null if the call succeeded */
 export function replyEnd(stream: Stream, failure: Failure | null): void {
-  const trailers = failure === null ? succeeded : trailersOf(failure);
+  const trailers = failure === null ? succeeded : encodeTrailers(failure);
   if (stream.hasHead) finish(stream, trailers);
   else reply(stream, Buffer.concat([head, trailers]), { isLast: true });
 }
 
-export function countReceived({ count }: Line, message: Uint8Array): void {
+export function countReceived({ count }: ReplyChannel, message: Uint8Array): void {
   count("etcd_network_client_grpc_received_bytes_total", undefined, message.length);
 }
 
-function countSent({ count }: Line, message: Uint8Array): void {
+function countSent({ count }: ReplyChannel, message: Uint8Array): void {
   count("etcd_network_client_grpc_sent_bytes_total", undefined, message.length);
 }
 
-function trailersOf({ code, message }: Failure): Buffer {
-  const text = percentEncoded(message).slice(0, messageCharactersMax);
+function encodeTrailers({ code, message }: Failure): Buffer {
+  const text = percentEncode(message).slice(0, messageCharactersMax);
   return Buffer.concat([literal("grpc-status", String(code)), literal("grpc-message", text)]);
 }
 
 /** Encodes all but printable ASCII, as gRPC requires. Some clients do not decode it. */
-function percentEncoded(text: string): string {
+function percentEncode(text: string): string {
   return text.replace(/[^ -$&-~]+/g, encodeURIComponent);
 }

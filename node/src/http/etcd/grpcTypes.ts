@@ -1,18 +1,18 @@
 import type { Count, Observe } from "../../runtime/ports.ts";
-import type { Service } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/service.ts";
 import type { FindClient } from "../clientAddress.ts";
 import type { RateLimit } from "../load/rateLimit.ts";
 import type { LazySignal } from "./callSignal.ts";
 
 export type GrpcOptions = {
-  readonly service: Service;
+  readonly service: NodeApi;
   readonly count: Count;
   readonly observe: Observe;
   readonly rateLimit: RateLimit | null;
   readonly findClient?: FindClient | null;
 };
 
-export type Admitted = {
+export type AdmittedCaller = {
   /** A user's name; null for nobody, or while permissions are not enabled. */
   readonly caller: string | null;
   readonly token: string | undefined;
@@ -23,6 +23,6 @@ export type Admitted = {
 /** A call whose caller is not known yet. */
 export type OpenedCall = {
   readonly signal: LazySignal;
-  begin(admitted: Admitted): void;
+  begin(admitted: AdmittedCaller): void;
   fail(error: unknown): void;
 };

@@ -1,16 +1,17 @@
 /**
- * What load balancers and Kubernetes' probes ask of an etcd member: gRPC's health service, /livez and /readyz.
+ * The health checks that load balancers and Kubernetes' probes use with an etcd member: gRPC's health service, /livez
+ * and /readyz.
  *
  * @see https://github.com/grpc/grpc/blob/master/doc/health-checking.md
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Service } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/service.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { message, oneOf, text, type ValueOf } from "../../stateMachine/etcd/message.ts";
-import { nodeSignalOf } from "./callSignal.ts";
+import { toAbortSignal } from "./callSignal.ts";
 import type { Call } from "./context.ts";
 import type { Method } from "./method.ts";
-import type { Answers, Conversation } from "./streamTypes.ts";
+import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
 
 export const healthRequest = message({ service: text(1) });
 export const healthResponse = message({
@@ -20,8 +21,8 @@ type Request = ValueOf<typeof healthRequest>;
 type Response = ValueOf<typeof healthResponse>;
 
 /** As in etcd, only the server as a whole has a status. Its name is empty. */
-function statusOf({ service }: Call, asked: Request): Response["status"] {
-  if (asked.service !== "") return "SERVICE_UNKNOWN";
+function getServingStatus({ service }: Call, request: Request): Response["status"] {
+  if (request.service !== "") return "SERVICE_UNKNOWN";
   return service.health().ok ? "SERVING" : "NOT_SERVING";
 }
 
@@ -29,46 +30,49 @@ export const checkHealth: Method = {
   request: healthRequest,
   response: healthResponse,
   async run(call, request) {
-    const status = statusOf(call, request as Request);
+    const status = getServingStatus(call, request as Request);
     if (status === "SERVICE_UNKNOWN") throw new EtcdError("unknownService");
     return { status };
   },
 };
 
-const lookMs = 1_000;
+const pollIntervalMs = 1_000;
 
 /** Sends the status at once, and again whenever it changes. */
-export function watchHealth(call: Call, answers: Answers<Response>): Conversation<Request> {
+export function watchHealth(
+  call: Call,
+  responses: ResponseStream<Response>,
+): StreamHandler<Request> {
   let last: Response["status"] | null = null;
 
-  function look(request: Request): void {
-    const status = statusOf(call, request);
-    if (status !== last) answers.send({ status });
+  function poll(request: Request): void {
+    const status = getServingStatus(call, request);
+    if (status !== last) responses.send({ status });
     last = status;
   }
 
   return {
     receive(request) {
       if (last !== null || call.signal.aborted) return;
-      const looking = setInterval(look, lookMs, request).unref();
-      nodeSignalOf(call.signal).addEventListener("abort", () => clearInterval(looking));
-      look(request);
+      const timer = setInterval(poll, pollIntervalMs, request).unref();
+      toAbortSignal(call.signal).addEventListener("abort", () => clearInterval(timer));
+      poll(request);
     },
     drained: () => undefined,
     finished() {
-      if (last === null) answers.end(new EtcdError("noMessage"));
+      if (last === null) responses.end(new EtcdError("noMessage"));
     },
   };
 }
 
 /**
- * A node is live whenever it answers: a restart would only make one that waits for the others wait longer. It is ready
- * while it is in touch with the cluster.
+ * A node is live whenever it responds: if it is waiting for the others, a restart would only make it wait longer. It is
+ * ready while it is in contact with the cluster.
  *
- * @returns whether the request is such a probe: then it is answered here
+ * @returns whether the request is such a probe, in which case it is handled here
  */
-export function answerProbe(
-  { service }: { readonly service: Service },
+export function handleProbe(
+  { service }: { readonly service: NodeApi },
   { url = "", method }: IncomingMessage,
   response: ServerResponse,
 ): boolean {

@@ -1,10 +1,10 @@
 /**
- * Items filed by intervals of keys, to find those whose interval contains a given key.
+ * Items indexed by intervals of keys, to find those whose interval contains a given key.
  *
  * Single keys are in a map. Other intervals are in a treap, a search tree that random priorities keep balanced. Each
  * node knows the furthest end below it, so a search skips the subtrees that end before the key.
  */
-import { after, type Bytes, type Interval } from "../../store/bytes.ts";
+import { type Bytes, type Interval, keyAfter } from "../../store/bytes.ts";
 
 export type IntervalIndex<Item> = {
   readonly byKey: Map<Bytes, Set<Item>>;
@@ -30,14 +30,14 @@ export function emptyIndex<Item>(): IntervalIndex<Item> {
 
 export function addItem<Item>(index: IntervalIndex<Item>, interval: Interval, item: Item): void {
   const { from, to } = interval;
-  if (to === after(from))
+  if (to === keyAfter(from))
     index.byKey.set(from, (index.byKey.get(from) ?? new Set<Item>()).add(item));
   else index.root = withItem(index.root, interval, item);
 }
 
 export function removeItem<Item>(index: IntervalIndex<Item>, interval: Interval, item: Item): void {
   const { from, to } = interval;
-  if (to !== after(from)) {
+  if (to !== keyAfter(from)) {
     index.root = withoutItem(index.root, interval, item);
     return;
   }

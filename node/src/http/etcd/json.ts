@@ -5,13 +5,13 @@
 
 import {
   checkDepth,
+  clampToInt,
   type Field,
-  intOf,
   type Message,
   type Names,
 } from "../../stateMachine/etcd/message.ts";
 import { MalformedError } from "../../stateMachine/etcd/wire.ts";
-import { type Bytes, bytesOf } from "../../store/bytes.ts";
+import { type Bytes, toBytes } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
 import { JsonError, parseSteps } from "../message/parse.ts";
 
@@ -19,18 +19,18 @@ export function toJson<Value>({ fields }: Message<Value>, value: Value): object 
   const json: Record<string, unknown> = {};
   for (const field of fields) {
     const { name } = field;
-    const held = (value as Readonly<Record<string, unknown>>)[name];
-    if (!isTold(field, held)) continue;
+    const fieldValue = (value as Readonly<Record<string, unknown>>)[name];
+    if (!isIncluded(field, fieldValue)) continue;
     json[name] = field.repeated
-      ? (held as readonly unknown[]).map((each) => fieldToJson(field, each))
-      : fieldToJson(field, held);
+      ? (fieldValue as readonly unknown[]).map((each) => fieldToJson(field, each))
+      : fieldToJson(field, fieldValue);
   }
   return json;
 }
 
-function isTold(field: Field, held: unknown): boolean {
-  if (field.repeated) return (held as readonly unknown[]).length > 0;
-  return held !== null && (field.optional || held !== field.initial);
+function isIncluded(field: Field, fieldValue: unknown): boolean {
+  if (field.repeated) return (fieldValue as readonly unknown[]).length > 0;
+  return fieldValue !== null && (field.optional || fieldValue !== field.initial);
 }
 
 /** The text of `toJson` in pieces. No piece has more than one innermost message. */
@@ -40,24 +40,24 @@ export function* jsonPieces(schema: Message<unknown>, value: unknown): Generator
     yield JSON.stringify(toJson(schema, value));
     return;
   }
-  let before = "{";
+  let separator = "{";
   for (const field of fields) {
     const { name } = field;
-    const held = (value as Readonly<Record<string, unknown>>)[name];
-    if (!isTold(field, held)) continue;
-    yield `${before}${JSON.stringify(name)}:`;
-    before = ",";
-    if (field.repeated) yield* listPieces(field, held as readonly unknown[]);
-    else yield* fieldPieces(field, held);
+    const fieldValue = (value as Readonly<Record<string, unknown>>)[name];
+    if (!isIncluded(field, fieldValue)) continue;
+    yield `${separator}${JSON.stringify(name)}:`;
+    separator = ",";
+    if (field.repeated) yield* listPieces(field, fieldValue as readonly unknown[]);
+    else yield* fieldPieces(field, fieldValue);
   }
-  yield before === "{" ? "{}" : "}";
+  yield separator === "{" ? "{}" : "}";
 }
 
 function* listPieces(field: Field, values: readonly unknown[]): Generator<string, void> {
-  let before = "[";
+  let separator = "[";
   for (const each of values) {
-    yield before;
-    before = ",";
+    yield separator;
+    separator = ",";
     yield* fieldPieces(field, each);
   }
   yield "]";
@@ -79,25 +79,29 @@ function fieldToJson({ type }: Field, value: unknown): unknown {
  * @throws MalformedError naming the field and what was expected; EtcdError tooManyOps
  */
 export function fromJson<Value>(schema: Message<Value>, json: unknown): Value {
-  return messageFrom(schema, json, { name: "the message", depth: 0 }) as Value;
+  return parseMessage(schema, json, { name: "the message", depth: 0 }) as Value;
 }
 
-type Place = { readonly name: string; readonly depth: number };
+type FieldLocation = { readonly name: string; readonly depth: number };
 
-function messageFrom({ fields }: Message<unknown>, json: unknown, { name: where, depth }: Place) {
+function parseMessage(
+  { fields }: Message<unknown>,
+  json: unknown,
+  { name: where, depth }: FieldLocation,
+) {
   checkDepth(depth);
   if (typeof json !== "object" || json === null || Array.isArray(json)) {
     throw new MalformedError(`${where}: expected an object`);
   }
-  const given = json as Readonly<Record<string, unknown>>;
+  const object = json as Readonly<Record<string, unknown>>;
   const value: Record<string, unknown> = {};
   for (const field of fields) {
     const { name } = field;
-    const held = Object.hasOwn(given, name) ? given[name] : given[camelCase(name)];
-    if (held === undefined || held === null) value[name] = field.initial;
-    else if (!field.repeated) value[name] = fieldFrom(field, held, { name, depth });
-    else if (Array.isArray(held)) {
-      value[name] = held.map((each) => fieldFrom(field, each, { name, depth }));
+    const fieldValue = Object.hasOwn(object, name) ? object[name] : object[camelCase(name)];
+    if (fieldValue === undefined || fieldValue === null) value[name] = field.initial;
+    else if (!field.repeated) value[name] = parseField(field, fieldValue, { name, depth });
+    else if (Array.isArray(fieldValue)) {
+      value[name] = fieldValue.map((each) => parseField(field, each, { name, depth }));
     } else throw new MalformedError(`${name}: expected an array`);
   }
   return value;
@@ -107,11 +111,11 @@ function camelCase(name: string): string {
   return name.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
 }
 
-function fieldFrom({ type }: Field, json: unknown, { name, depth }: Place): unknown {
-  if (typeof type === "function") return messageFrom(type(), json, { name, depth: depth + 1 });
+function parseField({ type }: Field, json: unknown, { name, depth }: FieldLocation): unknown {
+  if (typeof type === "function") return parseMessage(type(), json, { name, depth: depth + 1 });
   switch (type) {
     case "bytes":
-      return bytesFrom(json, name);
+      return parseBytes(json, name);
     case "string":
       if (typeof json === "string") return json;
       throw new MalformedError(`${name}: expected text`);
@@ -122,21 +126,21 @@ function fieldFrom({ type }: Field, json: unknown, { name, depth }: Place): unkn
     case "int":
     case "int64":
     case "uint64":
-      return numberFrom(type, json, name);
+      return parseInteger(type, json, name);
     default:
-      return choiceFrom(type as Names, json, name);
+      return parseEnum(type as Names, json, name);
   }
 }
 
-function bytesFrom(json: unknown, name: string): Bytes {
+function parseBytes(json: unknown, name: string): Bytes {
   const isBase64 = typeof json === "string" && /^[A-Za-z0-9+/_-]*={0,2}$/.test(json);
   if (isBase64 && json.length % 4 === 0) {
-    return bytesOf(Buffer.from(json, "base64").toString("latin1"));
+    return toBytes(Buffer.from(json, "base64").toString("latin1"));
   }
   throw new MalformedError(`${name}: expected base64, with its padding`);
 }
 
-function numberFrom(
+function parseInteger(
   type: "uint32" | "int" | "int64" | "uint64",
   json: unknown,
   name: string,
@@ -145,12 +149,12 @@ function numberFrom(
   if (typeof text === "string" && /^-?\d{1,20}$/.test(text)) {
     const value = BigInt(text);
     const wrapped = type === "uint64" ? BigInt.asUintN(64, value) : BigInt.asIntN(64, value);
-    if (wrapped === value) return type === "int" || type === "uint32" ? intOf(value) : value;
+    if (wrapped === value) return type === "int" || type === "uint32" ? clampToInt(value) : value;
   }
   throw new MalformedError(`${name}: expected a whole number of 64 bits`);
 }
 
-function choiceFrom(names: Names, json: unknown, name: string): string {
+function parseEnum(names: Names, json: unknown, name: string): string {
   const known = typeof json === "number" ? names[json] : names.find((each) => each === json);
   if (known !== undefined) return known;
   throw new MalformedError(`${name}: expected one of ${names.join(", ")}`);
@@ -159,7 +163,7 @@ function choiceFrom(names: Names, json: unknown, name: string): string {
 /** JSON.parse would round numbers beyond 2^53, so they stay text here. @throws MalformedError */
 export function* jsonSteps(text: string): Steps<unknown> {
   try {
-    return yield* parseSteps(text, exactly);
+    return yield* parseSteps(text, parseExactNumber);
   } catch (error) {
     if (!(error instanceof JsonError)) throw error;
     const expected = error.isTooDeep ? "the JSON is" : "expected a JSON object:";
@@ -167,7 +171,7 @@ export function* jsonSteps(text: string): Steps<unknown> {
   }
 }
 
-function exactly(digits: string): number | string {
+function parseExactNumber(digits: string): number | string {
   const number = Number(digits);
   return Number.isSafeInteger(number) ? number : digits;
 }

@@ -1,21 +1,21 @@
-/** Sends the answers of etcd's API as JSON, piece by piece, and no faster than the client takes them. */
+/** Sends the responses of etcd's API as JSON, piece by piece, and no faster than the client reads them. */
 import type { ServerResponse } from "node:http";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Message } from "../../stateMachine/etcd/message.ts";
 import type { Steps } from "../../store/steps.ts";
-import type { Taker } from "./context.ts";
+import type { ResponseConsumer } from "./context.ts";
 import { jsonPieces } from "./json.ts";
 import { type ReadAhead, startReadAhead } from "./readAhead.ts";
 
-type JsonTaker = Taker & { hasRoom: boolean; piecesTaken: number | null };
-export type Receiver = { readonly response: ServerResponse; readonly taker: JsonTaker };
+type JsonConsumer = ResponseConsumer & { hasRoom: boolean; piecesWritten: number | null };
+export type JsonDestination = { readonly response: ServerResponse; readonly taker: JsonConsumer };
 
-export function takerOf(response: ServerResponse): JsonTaker {
+export function createJsonConsumer(response: ServerResponse): JsonConsumer {
   return {
     hasRoom: false,
-    piecesTaken: null,
+    piecesWritten: null,
     progress() {
-      return this.piecesTaken;
+      return this.piecesWritten;
     },
     cut: () => response.destroy(slowReaderError),
     onOver(leave) {
@@ -27,39 +27,39 @@ export function takerOf(response: ServerResponse): JsonTaker {
 }
 
 const slowReaderError = new Error("the client did not take its answer");
-/** Time for a client to take the next piece. */
-const takeMs = 30_000;
+/** Time for a client to read the next piece. */
+const drainTimeoutMs = 30_000;
 
-/** @returns once the client takes more, or is gone */
+/** @returns once the client reads more, or is gone */
 async function untilDrained(response: ServerResponse): Promise<void> {
   // It may have emitted `close` already.
   if (response.destroyed) return;
   const { promise, resolve } = Promise.withResolvers<void>();
-  const late = setTimeout(() => response.destroy(slowReaderError), takeMs);
+  const timer = setTimeout(() => response.destroy(slowReaderError), drainTimeoutMs);
   response.once("drain", resolve).once("close", resolve);
   await promise;
-  clearTimeout(late);
+  clearTimeout(timer);
   response.off("drain", resolve).off("close", resolve);
 }
 
 /** Largest piece that is written at once. */
 const pieceBytes = 131_072;
-/** Some 0.3 ms of work. */
-const madeAtOnce = 32_768;
+/** About 0.3 ms of work. */
+const encodedAtOnce = 32_768;
 
-/** An answer up to this size has its length in the headers. A longer one is made while it is sent. */
-const madeAheadBytes = 2_097_152;
+/** A response up to this size has its length in the headers. A longer one is encoded while it is sent. */
+const encodedAheadBytes = 2_097_152;
 
-/** @throws ValueUnavailableError, perhaps after a part of the answer */
-export function answerInPieces(
-  to: Receiver,
+/** @throws ValueUnavailableError, perhaps after a part of the response */
+export function sendJsonInPieces(
+  destination: JsonDestination,
   schema: Message<unknown>,
   value: unknown,
 ): Promise<void> {
-  return withTexts(schema, value, (texts) => writeAnswer(to, texts));
+  return withTexts(schema, value, (texts) => writeResponse(destination, texts));
 }
 
-/** Sends one long answer of a streaming call. */
+/** Sends one long response of a streaming call. */
 export function sendResult(
   response: ServerResponse,
   schema: Message<unknown>,
@@ -84,20 +84,23 @@ async function withTexts(
   }
 }
 
-async function writeAnswer({ response, taker }: Receiver, texts: Texts): Promise<void> {
+async function writeResponse(
+  { response, taker: consumer }: JsonDestination,
+  texts: Texts,
+): Promise<void> {
   for (;;) {
-    const made = clientWork.runSteps(piecesOf(texts, madeAheadBytes));
-    const { pieces, isLast } = made instanceof Promise ? await made : made;
+    const encoded = clientWork.runSteps(encodePieces(texts, encodedAheadBytes));
+    const { pieces, isLast } = encoded instanceof Promise ? await encoded : encoded;
     if (response.destroyed) return;
     const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
     if (!response.headersSent) writeHead(response, 200, isLast ? length : null);
     const last = isLast ? pieces.pop() : undefined;
     for (const piece of pieces) {
-      taker.piecesTaken = (taker.piecesTaken ?? 0) + 1;
+      consumer.piecesWritten = (consumer.piecesWritten ?? 0) + 1;
       await clientWork.runLater(() => {
-        const isTaken = response.write(piece);
-        // Without room of its own, a short answer counts towards `sendBacklog`.
-        return isTaken || (isLast && !taker.hasRoom) ? null : untilDrained(response);
+        const isFlushed = response.write(piece);
+        // Without its own share of the response budget, a short response counts towards `sendBacklog`.
+        return isFlushed || (isLast && !consumer.hasRoom) ? null : untilDrained(response);
       });
       if (response.destroyed) return;
     }
@@ -107,29 +110,29 @@ async function writeAnswer({ response, taker }: Receiver, texts: Texts): Promise
 
 async function writeResult(response: ServerResponse, texts: Texts): Promise<void> {
   response.write('{"result":');
-  for (let isOver = false; !isOver; ) {
-    const { pieces, isLast } = await clientWork.runSteps(piecesOf(texts, pieceBytes));
+  for (let isDone = false; !isDone; ) {
+    const { pieces, isLast } = await clientWork.runSteps(encodePieces(texts, pieceBytes));
     if (response.destroyed || response.writableEnded) return;
     for (const piece of pieces) response.write(piece);
     if (isLast) response.write("}\n");
     else if (response.writableNeedDrain) await untilDrained(response);
-    isOver = isLast;
+    isDone = isLast;
   }
 }
 
 /** Takes texts until they have about `bytesMax`, or none is left. */
-function* piecesOf(
+function* encodePieces(
   texts: Texts,
   bytesMax: number,
 ): Steps<{ readonly pieces: Buffer[]; readonly isLast: boolean }> {
   const pieces: Buffer[] = [];
-  let [text, restedAt, length] = ["", 0, 0];
+  let [text, yieldedAt, length] = ["", 0, 0];
   const cut = (): void => {
     const bytes = Buffer.from(text);
     for (let at = 0; at < bytes.length; at += pieceBytes) {
       pieces.push(bytes.subarray(at, at + pieceBytes));
     }
-    [text, restedAt] = ["", 0];
+    [text, yieldedAt] = ["", 0];
   };
   yield* texts.values.load();
   while (length < bytesMax) {
@@ -137,8 +140,8 @@ function* piecesOf(
     if (next.done === true) break;
     text += next.value;
     length += next.value.length;
-    if (text.length - restedAt < madeAtOnce) continue;
-    restedAt = text.length;
+    if (text.length - yieldedAt < encodedAtOnce) continue;
+    yieldedAt = text.length;
     if (text.length >= pieceBytes) cut();
     yield;
     yield* texts.values.load();

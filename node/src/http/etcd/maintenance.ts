@@ -1,47 +1,47 @@
-/** The calls that compare members, that make another one lead, and that ask for a downgrade. */
+/** etcd's maintenance calls Hash, HashKV, MoveLeader and Downgrade. */
 import { setTimeout as pause } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
-import { idOf } from "../../runtime/report/etcdId.ts";
+import { toEtcdId } from "../../runtime/report/etcdId.ts";
 import { compactedBefore } from "../../stateMachine/etcd/compaction.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
-import { keyValueOf } from "../../stateMachine/etcd/keyValues.ts";
+import { toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import * as schema from "../../stateMachine/etcd/maintenanceSchema.ts";
 import { create, type ValueOf } from "../../stateMachine/etcd/message.ts";
-import { revisionFor } from "../../stateMachine/etcd/range.ts";
+import { resolveRevision } from "../../stateMachine/etcd/range.ts";
 import type { Lookup } from "../../stateMachine/etcd/rights.ts";
 import { header, keyValue } from "../../stateMachine/etcd/schema.ts";
 import { encode } from "../../stateMachine/etcd/wire.ts";
-import { type Interval, noBytes, startingWith } from "../../store/bytes.ts";
-import { pageOfKeys } from "../../store/keyspace.ts";
+import { type Interval, noBytes, prefixInterval } from "../../store/bytes.ts";
+import { readKeyPage } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
-import { type Moment, type Store, whileKept } from "../../store/store.ts";
+import { type Moment, runUnlessCompacted, type Store } from "../../store/store.ts";
 import { visitLoaded } from "../../store/storedValues.ts";
 import type { Call } from "./context.ts";
 import { type Method, method } from "./method.ts";
-import { asRoot, readingAt } from "./methods.ts";
+import { readingAt, requireRoot } from "./methods.ts";
 
 export const maintenanceMethods: Readonly<Record<string, Method>> = {
   "etcdserverpb.Maintenance/HashKV": method(
     schema.hashKVRequest,
     schema.hashKVResponse,
     async (call, { revision }) => {
-      await asRoot(call);
+      await requireRoot(call);
       return hashKeys(call, revision);
     },
   ),
   // etcd hashes its whole database, which differs between members. This hash can be compared.
   "etcdserverpb.Maintenance/Hash": method(schema.hashRequest, schema.hashResponse, async (call) => {
-    await asRoot(call);
+    await requireRoot(call);
     const { header, hash } = await hashKeys(call, 0);
-    // Clients take 0 for no answer, and that is the CRC of an empty store.
+    // Clients treat 0 as a missing hash, and 0 is the CRC of an empty store.
     return { header, hash: hash === 0 ? 1 : hash };
   }),
   "etcdserverpb.Maintenance/MoveLeader": method(
     schema.moveLeaderRequest,
     schema.moveLeaderResponse,
     async (call, { targetID }) => {
-      await asRoot(call);
+      await requireRoot(call);
       await moveLeader(call, targetID);
       return {};
     },
@@ -50,7 +50,7 @@ export const maintenanceMethods: Readonly<Record<string, Method>> = {
     schema.downgradeRequest,
     schema.downgradeResponse,
     async (call, request) => {
-      await asRoot(call);
+      await requireRoot(call);
       return downgrade(request);
     },
   ),
@@ -59,7 +59,7 @@ export const maintenanceMethods: Readonly<Record<string, Method>> = {
 /** The version of etcd that nodes speak, and the one before it, which is all that etcd accepts as a target. */
 const versions = { own: "3.5", before: "3.4" };
 
-/** Members go back one by one without being prepared for it, so a downgrade is never under way. */
+/** Members are downgraded one by one without preparation, so a downgrade is never in progress. */
 function downgrade({ action, version }: ValueOf<typeof schema.downgradeRequest>) {
   if (action === "CANCEL") throw new EtcdError("noDowngrade");
   const [, target] = /^(\d{1,9}\.\d{1,9})(?:\.\d{1,9})?$/.exec(version) ?? [];
@@ -69,24 +69,27 @@ function downgrade({ action, version }: ValueOf<typeof schema.downgradeRequest>)
   return { version: versions.own };
 }
 
-/** Some 0.3 ms of work. */
+/** About 0.3 ms of work. */
 const keysAtOnce = 256;
 
 /** Hashes all keys at a revision, with the same result at every member. @param requested 0 for the newest revision */
 async function hashKeys({ service, signal }: Call, requested: number) {
   const begin = (store: Store, at: Moment, lookup: Lookup) => {
-    const revision = revisionFor(readingAt(store, at), requested);
+    const revision = resolveRevision(readingAt(store, at), requested);
     return { store, revision, compacted: compactedBefore(lookup, requested) ?? at.compacted };
   };
   for (;;) {
-    // A linearizable read lets members that are asked in turn answer for the same revision. A member that is cut off
-    // answers from its own store.
+    // With a linearizable read, members that are queried in turn hash the same revision. A member that is cut off uses
+    // its own store.
     const { store, compacted, revision } = await service.store
       .read("linearizable", begin, { waitsForLeader: false })
       .catch(() => service.store.read("local", begin));
-    const steps = whileKept(hashSteps(store, revision, signal), { store, at: { data: revision } });
+    const steps = runUnlessCompacted(hashSteps(store, revision, signal), {
+      store,
+      at: { data: revision },
+    });
     const hash = await clientWork.runSteps(steps);
-    // After a compaction, `begin` refuses a requested revision, or takes the newest one again.
+    // After a compaction, `resolveRevision` refuses a requested revision, or takes the newest one again.
     if (hash === null) continue;
     return { header: create(header, { revision }), hash, compact_revision: compacted };
   }
@@ -94,11 +97,11 @@ async function hashKeys({ service, signal }: Call, requested: number) {
 
 function* hashSteps(store: Store, revision: number, signal: Call["signal"]): Steps<number> {
   let hash = 0;
-  let rest: Interval | null = startingWith(noBytes);
+  let rest: Interval | null = prefixInterval(noBytes);
   while (rest !== null) {
-    const page = pageOfKeys(store.data, rest, revision, keysAtOnce);
+    const page = readKeyPage(store.data, rest, revision, keysAtOnce);
     yield* visitLoaded(page.versions, (version) => {
-      hash = crc32(encode(keyValue, keyValueOf(version)), hash);
+      hash = crc32(encode(keyValue, toKeyValue(version)), hash);
       return !signal.aborted;
     });
     rest = page.rest;
@@ -108,17 +111,17 @@ function* hashSteps(store: Store, revision: number, signal: Call["signal"]): Ste
   return hash;
 }
 
-const lookMs = 20;
+const pollIntervalMs = 20;
 
 /** Hands over by the contract, like an orderly shutdown. */
 async function moveLeader({ service, signal }: Call, target: bigint): Promise<void> {
-  const member = service.members().find(({ wallet }) => idOf(wallet) === target);
+  const member = service.members().find(({ wallet }) => toEtcdId(wallet) === target);
   if (service.status().role !== "leader") throw new EtcdError("notLeader");
   if (member?.role === "leader") return;
   if (member?.role !== "follower") throw new EtcdError("badTransferee");
   await service.handOver(member.wallet);
   while (service.status().leader?.wallet !== member.wallet) {
     if (signal.aborted) throw new EtcdError("transferTimeout");
-    await pause(lookMs);
+    await pause(pollIntervalMs);
   }
 }

@@ -3,8 +3,8 @@ import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { type Interval, isWithin } from "../../store/bytes.ts";
 import { changesAfter, isKept } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";
-import { nodeSignalOf } from "./callSignal.ts";
-import { type ChangeReader, feedOf } from "./changeFeed.ts";
+import { toAbortSignal } from "./callSignal.ts";
+import { type ChangeReader, getChangeFeed } from "./changeFeed.ts";
 import type { Call } from "./context.ts";
 
 /** Keys as they were read at `revision`. The intervals do not overlap. */
@@ -17,11 +17,11 @@ const checkedMax = 2_000;
  * Resolves once one of the keys has changed after they were read. It also resolves if that is no longer known, for
  * example after a compaction.
  *
- * @throws by its promise: EtcdError deadline if the call ends first; CallError
+ * Rejects with EtcdError deadline if the call ends first; CallError
  */
-export async function nextChange(call: Call, keys: ReadKeys): Promise<void> {
-  const signal = nodeSignalOf(call.signal);
-  const feed = feedOf(call.service.store);
+export async function waitForChange(call: Call, keys: ReadKeys): Promise<void> {
+  const signal = toAbortSignal(call.signal);
+  const feed = getChangeFeed(call.service.store);
   const { promise, resolve } = Promise.withResolvers<void>();
   const wake = (): void => resolve();
   const reader: ChangeReader = {

@@ -1,34 +1,34 @@
-/** Keeps the answers of a streaming call in order, while a long one among them takes its time. */
-import { createAnswerRoom } from "./answerRoom.ts";
+/** Keeps the responses of a streaming call in order while a long one is being sent. */
+import { createResponseBudget } from "./answerRoom.ts";
 import type { CallSignal } from "./callSignal.ts";
-import type { Taker } from "./context.ts";
-import { type Lag, sendBacklog } from "./sendBacklog.ts";
-import type { Answers } from "./streamTypes.ts";
+import type { ResponseConsumer } from "./context.ts";
+import { type BacklogEntry, sendBacklog } from "./sendBacklog.ts";
+import type { ResponseStream } from "./streamTypes.ts";
 
-export type Transport = Pick<Answers<unknown>, "send"> &
-  Omit<Lag, "bytes"> &
-  Pick<Taker, "progress"> & {
+export type Transport = Pick<ResponseStream<unknown>, "send"> &
+  Omit<BacklogEntry, "bytes"> &
+  Pick<ResponseConsumer, "progress"> & {
     readonly signal: CallSignal;
-    /** Resolves once the whole answer is written, or the client is gone. */
+    /** Resolves once the whole response is written, or the client is gone. */
     sendLong(response: unknown): Promise<void>;
-    /** Called when the conversation may go on. */
+    /** Called when the stream's handler may continue. */
     drained(): void;
   };
 
-export type Outbox = Required<Pick<Answers<unknown>, "send" | "sendLong" | "reserve">> & {
-  /** Call this when the client has taken everything that was written. */
+export type Outbox = Required<Pick<ResponseStream<unknown>, "send" | "sendLong" | "reserve">> & {
+  /** Call this when the client has read everything that was written. */
   drained(): void;
 };
 
-/** Apart from the room for ranges, which have deadlines. */
-const streamRoom = createAnswerRoom({
+/** Separate from the budget for ranges, which have deadlines. */
+const streamBudget = createResponseBudget({
   bytesMax: 32 * 1_024 * 1_024,
   waitingMax: 10_000,
   takeMs: 4_000,
 });
 
-export function createOutbox(transport: Transport, room = streamRoom): Outbox {
-  const { address, cut, progress, signal } = transport;
+export function createOutbox(transport: Transport, budget = streamBudget): Outbox {
+  const { address, disconnect: cut, progress, signal } = transport;
   const afterSending: (() => void)[] = [];
   const waiting: (() => unknown)[] = [];
   let bytes = 0;
@@ -42,7 +42,7 @@ export function createOutbox(transport: Transport, room = streamRoom): Outbox {
     waiting.length = 0;
     bytes = 0;
     sendBacklog.release(waiting);
-    for (const leave of afterSending.splice(0)) leave();
+    for (const free of afterSending.splice(0)) free();
     transport.drained();
   }
 
@@ -54,19 +54,19 @@ export function createOutbox(transport: Transport, room = streamRoom): Outbox {
     },
     sendLong(response, heldBytes) {
       bytes += heldBytes;
-      if (bytes > 0) sendBacklog.track(waiting, { address, bytes, cut });
+      if (bytes > 0) sendBacklog.track(waiting, { address, bytes, disconnect: cut });
       if (waiting.push(() => transport.sendLong(response)) === 1) void sendAll();
     },
     reserve(reservedBytes) {
-      let leave = (): void => undefined;
-      const onOver = (given: () => void) => {
-        leave = given;
+      let free = (): void => undefined;
+      const onDone = (callback: () => void) => {
+        free = callback;
       };
       return {
-        turn: room.enter({ progress, cut, onOver }, reservedBytes, signal),
+        turn: budget.enter({ progress, cut, onOver: onDone }, reservedBytes, signal),
         release() {
-          if (waiting.length === 0) leave();
-          else afterSending.push(leave);
+          if (waiting.length === 0) free();
+          else afterSending.push(free);
         },
       };
     },

@@ -1,5 +1,5 @@
 /**
- * Checks passwords, at some 50 ms of a core each. Guessing must not keep others from signing in.
+ * Checks passwords, at about 50 ms of a core each. Guessing must not keep others from signing in.
  *
  * Checks take turns, and a wrong password is reported late, one after another. So most guesses from one address wait
  * for that report, and few for a check. Once a user's password was right here, checking it costs next to nothing until
@@ -18,19 +18,19 @@ const derive = promisify<string, Buffer, number, Buffer>(scrypt);
 const hashBytes = 32;
 /** Longest name and password together, because they are held until their turn. */
 const lengthMax = 1_024;
-const inTurn = createFairQueue(2_000);
+const hashQueue = createFairQueue(2_000);
 /** Pause before a check that costs nothing: at most 500 guesses a second. */
 const guessMs = 2;
 /** Delay before a wrong password is reported, also for cheap checks, and between reports for one name and address. */
-const wrongMs = 250;
+const failureDelayMs = 250;
 /** Longest delay, for the last of many guesses. */
-const wrongMsMax = 15_000;
+const failureDelayMsMax = 15_000;
 /** When the last report for each name and address is due. */
-const wrong = new Map<string, number>();
+const failureDueMs = new Map<string, number>();
 
 /** The users who signed in here, each with a MAC of the right password. */
-const proven = new Map<string, { readonly kept: string; readonly mark: Buffer }>();
-const markSecret = randomBytes(32);
+const verified = new Map<string, { readonly storedHash: string; readonly mark: Buffer }>();
+const macSecret = randomBytes(32);
 
 /** The stored form of a password: hashed and salted. */
 export async function hashPassword(password: string): Promise<string> {
@@ -40,54 +40,55 @@ export async function hashPassword(password: string): Promise<string> {
 }
 
 /** @throws EtcdError requestTooLarge; CallError overloaded */
-export function hashGiven(call: Call, given: Credentials): Promise<string> {
-  const { name, password } = bounded(given);
-  return inTurn({ ...call, name }, () => hashPassword(password));
+export function hashCredentials(call: Call, credentials: Credentials): Promise<string> {
+  const { name, password } = checkLength(credentials);
+  return hashQueue({ ...call, name }, () => hashPassword(password));
 }
 
 /**
- * @param kept null if there is no such user, which takes as long as a wrong password
+ * @param storedHash null if there is no such user, which takes as long as a wrong password
  * @throws EtcdError requestTooLarge; CallError overloaded
  */
-export async function isPassword(
+export async function verifyPassword(
   call: Call,
-  given: Credentials,
-  kept: string | null,
+  credentials: Credentials,
+  storedHash: string | null,
 ): Promise<boolean> {
-  const { name, password } = bounded(given);
-  const soonestMs = performance.now() + wrongMs;
+  const { name, password } = checkLength(credentials);
+  const soonestMs = performance.now() + failureDelayMs;
   // Made-up names share one turn; otherwise they would have most of the turns.
-  const asker = { ...call, name: kept === null ? "" : name };
-  const isRight = await inTurn(asker, () => check(name, password, kept ?? ""));
-  if (!isRight) await holdBack(`${call.address} ${name}`, soonestMs);
-  return isRight;
+  const requester = { ...call, name: storedHash === null ? "" : name };
+  const isCorrect = await hashQueue(requester, () => check(name, password, storedHash ?? ""));
+  if (!isCorrect) await delayFailure(`${call.address} ${name}`, soonestMs);
+  return isCorrect;
 }
 
-async function holdBack(guesser: string, soonestMs: number): Promise<void> {
+async function delayFailure(guesser: string, soonestMs: number): Promise<void> {
   const nowMs = performance.now();
-  const turnMs = Math.max(soonestMs, (wrong.get(guesser) ?? 0) + wrongMs);
-  const toldMs = Math.min(turnMs, nowMs + wrongMsMax);
-  wrong.set(guesser, toldMs);
-  await pause(Math.max(0, toldMs - nowMs), undefined, { ref: false });
-  if (wrong.get(guesser) === toldMs) wrong.delete(guesser);
+  const turnMs = Math.max(soonestMs, (failureDueMs.get(guesser) ?? 0) + failureDelayMs);
+  const dueMs = Math.min(turnMs, nowMs + failureDelayMsMax);
+  failureDueMs.set(guesser, dueMs);
+  await pause(Math.max(0, dueMs - nowMs), undefined, { ref: false });
+  if (failureDueMs.get(guesser) === dueMs) failureDueMs.delete(guesser);
 }
 
-async function check(name: string, password: string, kept: string): Promise<boolean> {
-  const mark = createHmac("sha256", markSecret).update(password).digest();
-  const known = proven.get(name);
-  if (known?.kept === kept) {
+async function check(name: string, password: string, storedHash: string): Promise<boolean> {
+  const mac = createHmac("sha256", macSecret).update(password).digest();
+  const known = verified.get(name);
+  if (known?.storedHash === storedHash) {
     await pause(guessMs);
-    return timingSafeEqual(known.mark, mark);
+    return timingSafeEqual(known.mark, mac);
   }
-  const [, salt = "00", hash = ""] = kept.split(":");
+  const [, salt = "00", hash = ""] = storedHash.split(":");
   const expected = Buffer.from(hash, "hex");
   const found = await derive(password, Buffer.from(salt, "hex"), hashBytes);
-  const isRight = expected.length === found.length && timingSafeEqual(expected, found);
-  if (isRight) proven.set(name, { kept, mark });
-  return isRight;
+  const isCorrect = expected.length === found.length && timingSafeEqual(expected, found);
+  if (isCorrect) verified.set(name, { storedHash, mark: mac });
+  return isCorrect;
 }
 
-function bounded(given: Credentials): Credentials {
-  if (given.name.length + given.password.length > lengthMax) throw new EtcdError("requestTooLarge");
-  return given;
+function checkLength(credentials: Credentials): Credentials {
+  if (credentials.name.length + credentials.password.length > lengthMax)
+    throw new EtcdError("requestTooLarge");
+  return credentials;
 }

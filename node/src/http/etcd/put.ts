@@ -1,11 +1,11 @@
 /**
- * Puts, the most frequent call. The member that receives one decodes neither the request nor the answer: it forwards
+ * Puts, the most frequent call. The member that receives one decodes neither the request nor the response: it forwards
  * both, and only completes the header.
  */
 import { type PutRequest, putRequest, putResponse } from "../../stateMachine/etcd/schema.ts";
-import { putAnswerIn, transactionOf } from "../../stateMachine/etcd/singlePut.ts";
+import { unwrapPutResponse, wrapPut } from "../../stateMachine/etcd/singlePut.ts";
 import { decode, encodeView } from "../../stateMachine/etcd/wire.ts";
-import { bytesIn, textOf } from "../../store/codec.ts";
+import { decodeLatin1, encodeLatin1 } from "../../store/codec.ts";
 import type { Call } from "./context.ts";
 import type { Method } from "./method.ts";
 import { sendTransaction, withMemberHeader } from "./relay.ts";
@@ -20,12 +20,12 @@ export const put: Method = {
 };
 
 function relay(call: Call, request: Uint8Array): Promise<Uint8Array> {
-  const given = textOf(request, 0, request.length);
-  return sendTransaction(call, transactionOf(given)).then(
-    ({ result }) => withMemberHeader(call, putAnswerIn(result)),
+  const encoded = decodeLatin1(request, 0, request.length);
+  return sendTransaction(call, wrapPut(encoded)).then(
+    ({ result }) => withMemberHeader(call, unwrapPutResponse(result)),
     (error: unknown) => {
       // If the leader cannot read a request, its refusal lacks etcd's code. Decoding it here gives the fault its code.
-      decode(putRequest, bytesIn(given));
+      decode(putRequest, encodeLatin1(encoded));
       throw error;
     },
   );

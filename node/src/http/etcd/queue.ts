@@ -1,30 +1,37 @@
 /**
- * Queues for what only one client may hold at a time. Each client has a key below the queue's name, named after its
- * lease, and the oldest key is first. etcd's own clients use the same keys, so all of them share one queue.
+ * Queues for locks and elections, which only one client may hold at a time. Each client has a key below the queue's
+ * name, named after its lease, and the oldest key is first. etcd's own clients use the same keys, so all of them share
+ * one queue.
  */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { EtcdError, type EtcdErrorName } from "../../stateMachine/etcd/errors.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
 import * as schema from "../../stateMachine/etcd/schema.ts";
-import { type Bytes, bytesOf, type Interval, only, startingWith } from "../../store/bytes.ts";
+import {
+  type Bytes,
+  type Interval,
+  prefixInterval,
+  singleKey,
+  toBytes,
+} from "../../store/bytes.ts";
 import { type Keyspace, versionAt, visitInSteps } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
-import { type Moment, whileKept } from "../../store/store.ts";
+import { type Moment, runUnlessCompacted } from "../../store/store.ts";
 import type { Version } from "../../store/version.ts";
 import type { Call } from "./context.ts";
 import { grantLease, transact } from "./methods.ts";
-import { nextChange, type ReadKeys } from "./nextChange.ts";
+import { type ReadKeys, waitForChange } from "./nextChange.ts";
 
-export type Place = {
+export type QueueEntry = {
   readonly queue: Interval;
   readonly key: Bytes;
-  /** The key's creation revision: it tells this place from a later one with the same key. */
+  /** The key's creation revision, which distinguishes this entry from a later one with the same key. */
   readonly since: number;
   readonly lease: bigint;
 };
 
-type Wanted = {
+type QueueRequest = {
   readonly name: Bytes;
   /** 0 for a new lease, which lasts a minute and is not kept alive. */
   readonly lease: bigint;
@@ -32,50 +39,64 @@ type Wanted = {
 };
 
 const leaseSeconds = 60;
-/** Time to give up a place that nobody waits in any more. */
-const leavingMsMax = 10_000;
+/** Timeout for deleting an entry whose client no longer waits. */
+const cleanupTimeoutMs = 10_000;
 
-export function queueOf(name: Bytes): Interval {
-  return startingWith(bytesOf(`${name}/`));
+export function getQueueInterval(name: Bytes): Interval {
+  return prefixInterval(toBytes(`${name}/`));
 }
 
 /**
- * Waits until all earlier places are gone. A lease has one place, so a client that asks again gets the same one.
+ * Waits until all earlier entries are gone. A lease has one entry, so a client that asks again gets the same one.
  *
- * @throws EtcdError `lost`, if the place itself is gone, for example with its lease
+ * @throws EtcdError `lost`, if the entry itself is gone, for example with its lease
  */
-export async function takeTurn(call: Call, wanted: Wanted, lost: EtcdErrorName): Promise<Place> {
-  const place = await takePlace(call, wanted);
+export async function enqueueAndWait(
+  call: Call,
+  request: QueueRequest,
+  lost: EtcdErrorName,
+): Promise<QueueEntry> {
+  const entry = await enqueue(call, request);
   try {
-    await untilFirst(call, place, lost);
-    return place;
+    await waitUntilFirst(call, entry, lost);
+    return entry;
   } catch (error) {
-    const signal = AbortSignal.timeout(leavingMsMax);
-    // If this fails, the place goes with its lease.
-    whileHeld({ ...call, signal }, place, deletionOf(place)).catch(() => undefined);
+    const signal = AbortSignal.timeout(cleanupTimeoutMs);
+    // If this fails, the entry goes with its lease.
+    executeIfHeld({ ...call, signal }, entry, deleteOp(entry)).catch(() => undefined);
     throw error;
   }
 }
 
-async function takePlace(call: Call, { name, lease: given, value }: Wanted): Promise<Place> {
-  const lease = given === 0n ? (await grantLease(call, { ID: 0n, TTL: leaseSeconds })).ID : given;
-  const key = bytesOf(`${name}/${lease.toString(16)}`);
+async function enqueue(
+  call: Call,
+  { name, lease: requestedLease, value }: QueueRequest,
+): Promise<QueueEntry> {
+  const lease =
+    requestedLease === 0n
+      ? (await grantLease(call, { ID: 0n, TTL: leaseSeconds })).ID
+      : requestedLease;
+  const key = toBytes(`${name}/${lease.toString(16)}`);
   const { succeeded, header, responses } = await transact(call, {
     compare: [create(schema.compare, { target: "CREATE", key, create_revision: 0 })],
     success: [operation({ request_put: create(schema.putRequest, { key, value, lease }) })],
     failure: [operation({ request_range: create(schema.rangeRequest, { key }) })],
   });
-  const held = succeeded ? null : responses[0]?.response_range?.kvs[0];
-  const since = held?.create_revision ?? header?.revision ?? 0;
-  const place = { queue: queueOf(name), key, since, lease };
-  if (held != null && held.value !== value) await whileHeld(call, place, putOf(place, value));
-  return place;
+  const existing = succeeded ? null : responses[0]?.response_range?.kvs[0];
+  const since = existing?.create_revision ?? header?.revision ?? 0;
+  const entry = { queue: getQueueInterval(name), key, since, lease };
+  if (existing != null && existing.value !== value)
+    await executeIfHeld(call, entry, putOp(entry, value));
+  return entry;
 }
 
-/** Carries out an operation only while the place is held. @returns whether it did */
-export async function whileHeld(
+/**
+ * Executes an operation only while the entry is held.
+ * @returns whether it did
+ */
+export async function executeIfHeld(
   call: Call,
-  { key, since }: Pick<Place, "key" | "since">,
+  { key, since }: Pick<QueueEntry, "key" | "since">,
   op: schema.RequestOp,
 ): Promise<boolean> {
   const isHeld = create(schema.compare, { target: "CREATE", key, create_revision: since });
@@ -83,12 +104,12 @@ export async function whileHeld(
   return succeeded;
 }
 
-export function deletionOf({ key }: Pick<Place, "key">): schema.RequestOp {
+export function deleteOp({ key }: Pick<QueueEntry, "key">): schema.RequestOp {
   return operation({ request_delete_range: create(schema.deleteRangeRequest, { key }) });
 }
 
-/** Without a lease in `place`, the key keeps its own. */
-export function putOf({ key, lease }: Pick<Place, "key" | "lease">, value: Bytes) {
+/** Without a lease in `entry`, the key keeps its own. */
+export function putOp({ key, lease }: Pick<QueueEntry, "key" | "lease">, value: Bytes) {
   const ignore_lease = lease === 0n;
   const request_put = create(schema.putRequest, { key, value, lease, ignore_lease });
   return operation({ request_put });
@@ -99,35 +120,37 @@ function operation(op: Partial<schema.RequestOp>): schema.RequestOp {
 }
 
 /** @throws EtcdError `lost`; deadline if the call ends first */
-async function untilFirst(call: Call, place: Place, lost: EtcdErrorName): Promise<void> {
+async function waitUntilFirst(call: Call, entry: QueueEntry, lost: EtcdErrorName): Promise<void> {
   while (!call.signal.aborted) {
     const awaited = await call.service.store.read("local", (store, at) =>
-      clientWork.runSteps(whileKept(findAwaited(place, store.data, at, lost), { store, at })),
+      clientWork.runSteps(
+        runUnlessCompacted(findAwaited(entry, store.data, at, lost), { store, at }),
+      ),
     );
     if (awaited === null) continue;
     if (awaited.intervals.length === 0) return;
-    await nextChange(call, awaited);
+    await waitForChange(call, awaited);
   }
   throw new EtcdError("deadline");
 }
 
-/** @returns the keys that have to change before the place can be first; none if it is first */
+/** @returns the keys that have to change before the entry can be first; none if it is first */
 function* findAwaited(
-  { queue, key, since }: Place,
+  { queue, key, since }: QueueEntry,
   data: Keyspace,
   at: Moment,
   lost: EtcdErrorName,
 ): Steps<ReadKeys> {
   const revision = at.data;
-  // This node may not have heard of the place yet.
-  if (revision < since) return { intervals: [only(key)], revision };
+  // This node may not have heard of the entry yet.
+  if (revision < since) return { intervals: [singleKey(key)], revision };
   if (versionAt(data, key, revision)?.createRevision !== since) throw new EtcdError(lost);
-  const ahead = yield* lastBefore(data, queue, at, since);
-  return { intervals: ahead === null ? [] : [only(key), only(ahead.key)], revision };
+  const ahead = yield* findPredecessor(data, queue, at, since);
+  return { intervals: ahead === null ? [] : [singleKey(key), singleKey(ahead.key)], revision };
 }
 
 /** Waiting for a single predecessor means that each departure wakes few clients. */
-function* lastBefore(
+function* findPredecessor(
   data: Keyspace,
   queue: Interval,
   at: Moment,

@@ -1,31 +1,31 @@
 /**
- * Lets a long answer read its values while it is sent. The values that come next are loaded into the cache, so that
- * the encoder finds them there. Until the answer is sent, its files are kept, even if its revision is compacted.
+ * Lets a long response read its values while it is sent. The values that come next are loaded into the cache, so that
+ * the encoder finds them there. Until the response is sent, its files are kept, even if its revision is compacted.
  */
 import { isUnread, type StoredKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import type { Event, KeyValue } from "../../stateMachine/etcd/schema.ts";
-import { bytesOf } from "../../store/bytes.ts";
+import { toBytes } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
 import { loadAhead, needsLoading, type StoredVersion } from "../../store/storedValues.ts";
 
 export type ReadAhead = {
   /** Take these steps before each 32 KiB that are encoded. */
   load(): Steps<void>;
-  /** The answer with zeros in place of the values that are in files. Its encoding is as long as the real one. */
+  /** The response with zeros in place of the values that are in files. Its encoding is as long as the real one. */
   blank(): Steps<unknown>;
   release(): void;
 };
 
-/** The answers of a range and of a watch. No other has values that are still unread. */
-type Answer = { readonly kvs?: readonly KeyValue[]; readonly events?: readonly Event[] };
+/** The responses of a range and of a watch. No other has values that are still unread. */
+type LongResponse = { readonly kvs?: readonly KeyValue[]; readonly events?: readonly Event[] };
 
 /** An encoder takes this much, and one more event with two values. */
 const neededBytes = 32_768;
 const valuesInEvent = 2;
 const listedAtOnce = 2_000;
 
-export function* startReadAhead(given: unknown): Steps<ReadAhead> {
-  const answer = given as Answer;
+export function* startReadAhead(message: unknown): Steps<ReadAhead> {
+  const response = message as LongResponse;
   const unread: StoredKeyValue[] = [];
   const versions: StoredVersion[] = [];
   let release: (() => void) | null = null;
@@ -38,8 +38,8 @@ export function* startReadAhead(given: unknown): Steps<ReadAhead> {
     versions.push(kv.stored);
   }
 
-  yield* mapInSteps(answer.kvs ?? [], add);
-  yield* mapInSteps(answer.events ?? [], ({ kv, prev_kv }) => [add(kv), add(prev_kv)]);
+  yield* mapInSteps(response.kvs ?? [], add);
+  yield* mapInSteps(response.events ?? [], ({ kv, prev_kv }) => [add(kv), add(prev_kv)]);
 
   return {
     *load() {
@@ -53,19 +53,19 @@ export function* startReadAhead(given: unknown): Steps<ReadAhead> {
       }
     },
     *blank() {
-      return unread.length === 0 ? answer : yield* blankValues(answer);
+      return unread.length === 0 ? response : yield* blankValues(response);
     },
     release: () => release?.(),
   };
 }
 
-function* blankValues({ kvs, events, ...rest }: Answer): Steps<Answer> {
+function* blankValues({ kvs, events, ...rest }: LongResponse): Steps<LongResponse> {
   let zeros = "";
   function blank(kv: KeyValue | null): KeyValue | null {
     if (!isUnread(kv)) return kv;
     const { key, create_revision, mod_revision, version, lease, stored } = kv;
     if (zeros.length < stored.valueBytes) zeros = "\0".repeat(2 * stored.valueBytes);
-    const value = bytesOf(zeros.slice(0, stored.valueBytes));
+    const value = toBytes(zeros.slice(0, stored.valueBytes));
     return { key, create_revision, mod_revision, version, value, lease };
   }
   return {

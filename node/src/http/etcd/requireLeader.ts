@@ -3,14 +3,14 @@
  * its leader refuses them, and ends their streams, so that the client can go to another member.
  */
 
-import type { Service } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/service.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 
 type End = (error: EtcdError) => void;
 /** All streams of a member share one timer. */
 type Monitor = { readonly streams: Set<End>; readonly timer: NodeJS.Timeout };
 
-const monitors = new WeakMap<Service, Monitor>();
+const monitors = new WeakMap<NodeApi, Monitor>();
 const checkEveryMs = 250;
 
 /** @param value of the metadata `hasleader`. As in etcd, only this spelling counts. */
@@ -19,14 +19,14 @@ export function requiresLeader(value: unknown): boolean {
 }
 
 /** Calls `end` once, when the member has lost its leader, unless `signal` aborts before. */
-export function endOnLeaderLoss(service: Service, signal: AbortSignal, end: End): void {
+export function endOnLeaderLoss(service: NodeApi, signal: AbortSignal, end: End): void {
   if (signal.aborted) return;
   const { streams } = monitors.get(service) ?? startMonitor(service);
   streams.add(end);
   signal.addEventListener("abort", () => streams.delete(end));
 }
 
-function startMonitor(service: Service): Monitor {
+function startMonitor(service: NodeApi): Monitor {
   const streams = new Set<End>();
 
   function check(): void {

@@ -1,36 +1,36 @@
 /**
- * Bounds the bytes that wait in memory for clients: answers until they are taken, messages until they are complete.
+ * Bounds the bytes that are buffered for clients: responses until they are read, and messages until they are complete.
  *
  * Beyond the bound, the address with the most bytes loses the call that has lagged for longest. etcd's clients then
- * begin the watch again from where it stood, so they miss nothing.
+ * resume the watch from where it stood, so they miss nothing.
  */
 import type { ServerResponse } from "node:http";
 import { networkOf } from "../load/fairQueue.ts";
 
-export type Lag = {
+export type BacklogEntry = {
   /** The client's network, from `networkOf`. */
   readonly address: string;
   /** All bytes that are held for the client now. */
   readonly bytes: number;
   /** Ends the client's call. */
-  readonly cut: () => void;
+  readonly disconnect: () => void;
 };
 
 export type SendBacklog = {
   /** @returns whether nothing was held for the client before */
-  track(who: object, lag: Lag): boolean;
+  track(client: object, entry: BacklogEntry): boolean;
   /** The client has caught up, or is gone. */
-  release(who: object): void;
+  release(client: object): void;
 };
 
 /** @param bytesMax a single client may exceed it: one answer may be larger */
 export function createSendBacklog(bytesMax: number): SendBacklog {
-  const lags = new Map<object, Lag>();
+  const entries = new Map<object, BacklogEntry>();
   /** Within each address, the client that has lagged for longest comes first. */
   const addresses = new Map<string, { bytes: number; readonly who: Set<object> }>();
   let total = 0;
 
-  function add({ address, bytes }: Lag, sign: 1 | -1): Set<object> {
+  function add({ address, bytes }: BacklogEntry, sign: 1 | -1): Set<object> {
     const held = addresses.get(address) ?? { bytes: 0, who: new Set() };
     addresses.set(address, held);
     held.bytes += sign * bytes;
@@ -38,34 +38,34 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
     return held.who;
   }
 
-  function release(who: object): void {
-    const lag = lags.get(who);
-    if (lag === undefined) return;
-    lags.delete(who);
-    const others = add(lag, -1);
-    others.delete(who);
-    if (others.size === 0) addresses.delete(lag.address);
+  function release(client: object): void {
+    const entry = entries.get(client);
+    if (entry === undefined) return;
+    entries.delete(client);
+    const others = add(entry, -1);
+    others.delete(client);
+    if (others.size === 0) addresses.delete(entry.address);
   }
 
   function makeRoom(): void {
-    let greediest = { bytes: -1, who: new Set<object>() };
-    for (const held of addresses.values()) if (held.bytes > greediest.bytes) greediest = held;
-    for (const slowest of greediest.who) {
-      const lag = lags.get(slowest);
+    let largest = { bytes: -1, who: new Set<object>() };
+    for (const held of addresses.values()) if (held.bytes > largest.bytes) largest = held;
+    for (const slowest of largest.who) {
+      const entry = entries.get(slowest);
       release(slowest);
-      lag?.cut();
+      entry?.disconnect();
       return;
     }
   }
 
   return {
     release,
-    track(who, lag) {
-      const known = lags.get(who);
+    track(client, entry) {
+      const known = entries.get(client);
       if (known !== undefined) add(known, -1);
-      lags.set(who, lag);
-      add(lag, 1).add(who);
-      while (total > bytesMax && lags.size > 1) makeRoom();
+      entries.set(client, entry);
+      add(entry, 1).add(client);
+      while (total > bytesMax && entries.size > 1) makeRoom();
       return known === undefined;
     },
   };
@@ -73,7 +73,10 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
 
 export const sendBacklog = createSendBacklog(64 * 1_024 * 1_024);
 
-/** Sends a piece of an answer. @returns false if the client lags; `drain` is emitted once it has caught up */
+/**
+ * Sends a piece of a response.
+ * @returns false if the client lags; `drain` is emitted once it has caught up
+ */
 export function send(
   response: ServerResponse,
   piece: Uint8Array | string,
@@ -88,7 +91,7 @@ export function send(
   const isFirst = track(response, {
     address: networkOf(response.socket?.remoteAddress),
     bytes: response.writableLength,
-    cut: () => response.destroy(why),
+    disconnect: () => response.destroy(why),
   });
   if (isFirst) response.on("drain", leave).on("close", leave);
   return false;

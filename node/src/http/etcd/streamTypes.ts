@@ -8,7 +8,7 @@ export type Reservation = {
 };
 
 /** Takes the answers of one call. */
-export type Answers<Response> = {
+export type ResponseStream<Response> = {
   /** @returns false once the client lags; then wait for `drained` */
   send(response: Response): boolean;
   /**
@@ -24,7 +24,7 @@ export type Answers<Response> = {
 };
 
 /** Takes what the client sends during the call. */
-export type Conversation<Request> = {
+export type StreamHandler<Request> = {
   receive(request: Request): void;
   /** The client takes answers again. */
   drained(): void;

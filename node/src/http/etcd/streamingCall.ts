@@ -4,7 +4,7 @@ import { codes } from "../http2/frames.ts";
 import { listen, pause, reset, resume, type Stream, waitingBytesOf } from "../http2/stream.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
-import { type Failure, failureOf } from "./context.ts";
+import { type Failure, toFailure } from "./context.ts";
 import {
   countReceived,
   type LongMessage,
@@ -13,19 +13,19 @@ import {
   sendLong,
   sendMessage,
 } from "./grpcReply.ts";
-import type { Admitted, GrpcOptions, OpenedCall } from "./grpcTypes.ts";
+import type { AdmittedCaller, GrpcOptions, OpenedCall } from "./grpcTypes.ts";
 import { createMessageReader } from "./messages.ts";
 import { createOutbox } from "./outbox.ts";
 import { sendBacklog } from "./sendBacklog.ts";
-import { begin, type Streaming } from "./streams.ts";
+import { openStreamHandler, type StreamingMethod } from "./streams.ts";
 
 export function openStreamingCall(
   options: GrpcOptions,
   stream: Stream,
-  { path, streaming }: { readonly path: string; readonly streaming: Streaming },
+  { path, streaming }: { readonly path: string; readonly streaming: StreamingMethod },
 ): OpenedCall {
   const { service, count } = options;
-  const line = { stream, count };
+  const channel = { stream, count };
   const signal = new LazySignal();
   const countEnd = countCall(options, path);
   const { onClose } = stream;
@@ -36,7 +36,7 @@ export function openStreamingCall(
     sendBacklog.release(stream);
     countEnd(canceled);
     signal.abort();
-    long?.goOn();
+    long?.resume();
   };
 
   function end(failure: Failure | null): void {
@@ -47,24 +47,24 @@ export function openStreamingCall(
   }
 
   function fail(error: unknown): void {
-    end(failureOf(error));
+    end(toFailure(error));
   }
 
   function send(response: unknown): boolean {
-    const isTaken = sendMessage(line, encodeView(streaming.response, response));
-    // A client that does not read its answers may ask nothing more: they would pile up without end.
-    if (!isTaken) pause(stream);
-    return isTaken;
+    const isFlushed = sendMessage(channel, encodeView(streaming.response, response));
+    // A client that does not read its responses may send no more requests: the responses would pile up without limit.
+    if (!isFlushed) pause(stream);
+    return isFlushed;
   }
 
-  function converse({ caller, token, countMessage }: Admitted): void {
+  function start({ caller, token, countMessage }: AdmittedCaller): void {
     const { address } = stream.wire;
     replyHead(stream);
     const call = { service, signal, caller, token, address };
     const outbox = createOutbox({
       address,
       signal,
-      cut: () => reset(stream, codes.internal),
+      disconnect: () => reset(stream, codes.internal),
       progress() {
         const waitingBytes = waitingBytesOf(stream);
         return waitingBytes === 0 ? null : (long?.sentBytes() ?? 0) - waitingBytes;
@@ -72,39 +72,39 @@ export function openStreamingCall(
       send,
       sendLong(response) {
         pause(stream);
-        long = sendLong(line, streaming.response, response);
+        long = sendLong(channel, streaming.response, response);
         return long.sent.then(() => {
           long = null;
         });
       },
       drained() {
         resume(stream);
-        conversation?.drained();
+        handler?.drained();
       },
     });
-    const conversation = begin(streaming, call, {
+    const handler = openStreamHandler(streaming, call, {
       ...outbox,
       end: (error) => (error === undefined ? end(null) : fail(error)),
     });
-    if (conversation === null) return;
+    if (handler === null) return;
     const data = createMessageReader(stream, {
       message(message) {
-        countReceived(line, message);
+        countReceived(channel, message);
         countMessage();
-        conversation.receive(decode(streaming.request, message));
+        handler.receive(decode(streaming.request, message));
       },
       fail,
     });
     listen(stream, {
       data,
-      end: conversation.finished,
+      end: handler.finished,
       drain() {
         sendBacklog.release(stream);
-        long?.goOn();
+        long?.resume();
         outbox.drained();
       },
     });
   }
 
-  return { signal, begin: converse, fail };
+  return { signal, begin: start, fail };
 }

@@ -9,25 +9,25 @@ import { healthRequest, healthResponse, watchHealth } from "./health.ts";
 import { keepAlive } from "./keepAlive.ts";
 import { observe } from "./observe.ts";
 import { snapshot } from "./snapshot.ts";
-import type { Answers, Conversation } from "./streamTypes.ts";
+import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
 import { watch } from "./watch.ts";
 
-export type Streaming = {
+export type StreamingMethod = {
   readonly request: Message<unknown>;
   readonly response: Message<unknown>;
   /** The call ends when `call.signal` is aborted. */
-  readonly open: (call: Call, answers: Answers<unknown>) => Conversation<unknown>;
+  readonly open: (call: Call, responses: ResponseStream<unknown>) => StreamHandler<unknown>;
 };
 
 function streaming<Request, Response>(
   request: Message<Request>,
   response: Message<Response>,
-  open: (call: Call, answers: Answers<Response>) => Conversation<Request>,
-): Streaming {
-  return { request, response, open: open as Streaming["open"] };
+  open: (call: Call, responses: ResponseStream<Response>) => StreamHandler<Request>,
+): StreamingMethod {
+  return { request, response, open: open as StreamingMethod["open"] };
 }
 
-export const streams: Readonly<Record<string, Streaming>> = {
+export const streams: Readonly<Record<string, StreamingMethod>> = {
   "etcdserverpb.Watch/Watch": streaming(schema.watchRequest, schema.watchResponse, watch),
   "etcdserverpb.Lease/LeaseKeepAlive": streaming(
     schema.leaseKeepAliveRequest,
@@ -39,16 +39,16 @@ export const streams: Readonly<Record<string, Streaming>> = {
   "grpc.health.v1.Health/Watch": streaming(healthRequest, healthResponse, watchHealth),
 };
 
-/** @returns null if the node cannot take the call now; the client was told */
-export function begin(
-  { open }: Streaming,
+/** @returns null if the node cannot accept the call now; the client was sent the error */
+export function openStreamHandler(
+  { open }: StreamingMethod,
   call: Call,
-  answers: Answers<unknown>,
-): Conversation<unknown> | null {
+  responses: ResponseStream<unknown>,
+): StreamHandler<unknown> | null {
   try {
-    return open(call, answers);
+    return open(call, responses);
   } catch (error) {
-    answers.end(error);
+    responses.end(error);
     return null;
   }
 }

@@ -14,18 +14,18 @@ import {
 } from "../http2/stream.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
-import type { Taker } from "./context.ts";
-import { type Call, failureOf } from "./context.ts";
+import type { ResponseConsumer } from "./context.ts";
+import { type Call, toFailure } from "./context.ts";
 import {
   countReceived,
-  type Line,
   type LongMessage,
+  type ReplyChannel,
   replyEnd,
   replyHead,
   replyOnce,
   sendLong,
 } from "./grpcReply.ts";
-import type { Admitted, GrpcOptions } from "./grpcTypes.ts";
+import type { AdmittedCaller, GrpcOptions } from "./grpcTypes.ts";
 import { createMessageReader, isOneMessage, type Reader } from "./messages.ts";
 import type { Method } from "./method.ts";
 import { sendBacklog } from "./sendBacklog.ts";
@@ -33,30 +33,30 @@ import { sendBacklog } from "./sendBacklog.ts";
 export type UnaryOptions = {
   readonly path: string;
   readonly method: Method;
-  /** Time for the answer; null for no limit. */
+  /** Time for the response; null for no limit. */
   readonly waitMs: number | null;
 };
 
-export class UnaryCall implements Listener, Reader, Taker {
+export class UnaryCall implements Listener, Reader, ResponseConsumer {
   readonly signal = new LazySignal();
   private readonly options: GrpcOptions;
-  private readonly line: Line;
+  private readonly channel: ReplyChannel;
   private readonly method: Method;
   private readonly countEnd: (code: number) => void;
   private readonly timer: NodeJS.Timeout | undefined;
-  private admitted: Admitted | null = null;
+  private admitted: AdmittedCaller | null = null;
   /** Set for a message that arrives in several pieces. */
   private readPiece: ((piece: Buffer) => void) | null = null;
-  private isAsked = false;
+  private hasRequest = false;
   private isEnded = false;
-  /** Gives back the room for a large answer. */
-  private leaveRoom: (() => void) | null = null;
-  /** Set for an answer that is encoded while it is sent. */
+  /** Returns a large response's memory to the budget. */
+  private releaseBudget: (() => void) | null = null;
+  /** Set for a response that is encoded while it is sent. */
   private long: LongMessage | null = null;
 
   constructor(options: GrpcOptions, stream: Stream, { path, method, waitMs }: UnaryOptions) {
     this.options = options;
-    this.line = { stream, count: options.count };
+    this.channel = { stream, count: options.count };
     this.method = method;
     this.countEnd = countCall(options, path);
     // Node keeps its list of such timers between calls only if they are unreferenced.
@@ -68,9 +68,9 @@ export class UnaryCall implements Listener, Reader, Taker {
     };
   }
 
-  begin(admitted: Admitted): void {
+  begin(admitted: AdmittedCaller): void {
     this.admitted = admitted;
-    listen(this.line.stream, this);
+    listen(this.channel.stream, this);
   }
 
   data(piece: Buffer): void {
@@ -78,94 +78,96 @@ export class UnaryCall implements Listener, Reader, Taker {
       this.message(piece.subarray(messageHeadBytes));
       return;
     }
-    // The time for the answer begins when the message is whole, however slow the client's line is.
-    if (!this.isAsked) this.timer?.refresh();
-    this.readPiece ??= createMessageReader(this.line.stream, this);
+    // The time for the response begins when the message is whole, however slow the client's connection is.
+    if (!this.hasRequest) this.timer?.refresh();
+    this.readPiece ??= createMessageReader(this.channel.stream, this);
     this.readPiece(piece);
   }
 
   message(message: Uint8Array): void {
-    countReceived(this.line, message);
-    if (this.isAsked || this.admitted === null) return;
-    this.isAsked = true;
+    countReceived(this.channel, message);
+    if (this.hasRequest || this.admitted === null) return;
+    this.hasRequest = true;
     const { method, signal } = this;
     const { caller, token } = this.admitted;
-    const { address } = this.line.stream.wire;
+    const { address } = this.channel.stream.wire;
     const { service } = this.options;
     const call: Call = { service, signal, caller, token, address, taker: this };
     try {
-      const answered =
+      const pending =
         method.relay === undefined ? run(method, call, message) : method.relay(call, message);
-      answered.then((answer) => this.answer(answer)).catch((error: unknown) => this.fail(error));
+      pending.then((result) => this.answer(result)).catch((error: unknown) => this.fail(error));
     } catch (error) {
       this.fail(error);
     }
   }
 
   end(): void {
-    if (!this.isAsked) this.fail(new EtcdError("noMessage"));
+    if (!this.hasRequest) this.fail(new EtcdError("noMessage"));
   }
 
   drain(): void {
-    this.long?.goOn();
+    this.long?.resume();
   }
 
   fail(error: unknown): void {
     if (this.isEnded) return;
     this.isEnded = true;
-    const failure = failureOf(error);
+    const failure = toFailure(error);
     this.countEnd(failure.code);
-    replyEnd(this.line.stream, failure);
+    replyEnd(this.channel.stream, failure);
   }
 
   expire(): void {
     this.signal.abort();
-    if (!this.isAsked) this.fail(new EtcdError("deadline"));
+    if (!this.hasRequest) this.fail(new EtcdError("deadline"));
   }
 
   progress(): number | null {
-    return this.isEnded ? (this.long?.sentBytes() ?? 0) - waitingBytesOf(this.line.stream) : null;
+    return this.isEnded
+      ? (this.long?.sentBytes() ?? 0) - waitingBytesOf(this.channel.stream)
+      : null;
   }
 
   cut(): void {
-    reset(this.line.stream, codes.internal);
+    reset(this.channel.stream, codes.internal);
   }
 
   onOver(leave: () => void): void {
-    if (this.line.stream.isClosed) leave();
-    else this.leaveRoom = leave;
+    if (this.channel.stream.isClosed) leave();
+    else this.releaseBudget = leave;
   }
 
-  private answer(message: Uint8Array | LongAnswer): void {
+  private answer(message: Uint8Array | LongResponse): void {
     if (this.isEnded) return;
     this.isEnded = true;
     this.countEnd(0);
-    const { line, leaveRoom, method } = this;
+    const { channel, releaseBudget, method } = this;
     if (message instanceof Uint8Array) {
-      replyOnce(line, message, { hasRoom: leaveRoom !== null });
+      replyOnce(channel, message, { hasRoom: releaseBudget !== null });
       return;
     }
-    replyHead(line.stream);
-    this.long = sendLong(line, method.response, message.answer);
+    replyHead(channel.stream);
+    this.long = sendLong(channel, method.response, message.answer);
     this.long.sent.then(
-      () => replyEnd(line.stream, null),
-      (error: unknown) => replyEnd(line.stream, failureOf(error)),
+      () => replyEnd(channel.stream, null),
+      (error: unknown) => replyEnd(channel.stream, toFailure(error)),
     );
   }
 
   private close(): void {
     clearTimeout(this.timer);
-    sendBacklog.release(this.line.stream);
-    this.leaveRoom?.();
-    this.long?.goOn();
+    sendBacklog.release(this.channel.stream);
+    this.releaseBudget?.();
+    this.long?.resume();
     this.countEnd(canceled);
-    // To abort a call that is already answered would cost as much as the answer.
+    // Aborting a call that already has its response would cost as much as the response did.
     if (!this.isEnded) this.signal.abort();
   }
 }
 
 /** Not encoded yet. */
-type LongAnswer = { readonly answer: unknown };
+type LongResponse = { readonly answer: unknown };
 
 /** Longer messages are decoded later, so they are copied: a view is only valid during the call. */
 const viewMax = 16_384;
@@ -174,17 +176,17 @@ async function run(
   method: Method,
   call: Call,
   message: Uint8Array,
-): Promise<Uint8Array | LongAnswer> {
+): Promise<Uint8Array | LongResponse> {
   const { request, response } = method;
-  const given = message.length > viewMax ? message.slice() : message;
+  const bytes = message.length > viewMax ? message.slice() : message;
   const parsed =
-    given === message ? decode(request, given) : clientWork.run(() => decode(request, given));
+    bytes === message ? decode(request, bytes) : clientWork.run(() => decode(request, bytes));
   const decoded = parsed instanceof Promise ? await parsed : parsed;
-  const relayed = method.relayDecoded?.(call, decoded, given) ?? null;
+  const relayed = method.relayDecoded?.(call, decoded, bytes) ?? null;
   if (relayed !== null) return await relayed;
-  const answer = await method.run(call, decoded);
-  if (method.isLong?.(answer) === true) return { answer };
-  return clientWork.runSteps(encodeSteps(response, answer));
+  const result = await method.run(call, decoded);
+  if (method.isLong?.(result) === true) return { answer: result };
+  return clientWork.runSteps(encodeSteps(response, result));
 }
 
 function onDeadline(call: UnaryCall): void {

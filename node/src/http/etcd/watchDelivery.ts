@@ -7,12 +7,12 @@ import { create } from "../../stateMachine/etcd/message.ts";
 import { watchResponse } from "../../stateMachine/etcd/schema.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
-import { type Moment, whileKept } from "../../store/store.ts";
-import { headerOf } from "./context.ts";
-import { fragmentsOf } from "./fragments.ts";
-import { changesAtOnce, eventsFor, type Found, isLong } from "./watchEvents.ts";
+import { type Moment, runUnlessCompacted } from "../../store/store.ts";
+import { createResponseHeader } from "./context.ts";
+import { splitIntoFragments } from "./fragments.ts";
+import { changesAtOnce, collectEvents, type EventBatch, isLong } from "./watchEvents.ts";
 import { reportProgress } from "./watchProgress.ts";
-import { cancel, isEnded, readFor, type Watch, type WatchStream } from "./watchStream.ts";
+import { cancel, isEnded, readForStream, type Watch, type WatchStream } from "./watchStream.ts";
 
 /** The memory for an event before it is encoded. Its key and value are the store's own, or in a file. */
 const heldEventBytes = 256;
@@ -27,27 +27,27 @@ export function markDue(stream: WatchStream, watch: Watch): void {
   if (stream.watches.get(watch.id) !== watch) return;
   stream.due.add(watch);
   if (stream.isLagging) stream.feed.leave(watch);
-  planPass(stream);
+  schedulePass(stream);
 }
 
-export function planPass(stream: WatchStream): void {
+export function schedulePass(stream: WatchStream): void {
   stream.isDue = true;
-  if (stream.isPassing || stream.isLagging) return;
-  stream.isPassing = true;
+  if (stream.isPassActive || stream.isLagging) return;
+  stream.isPassActive = true;
   // The pass begins in this turn of the event loop, once the caller has marked all its watches.
   void Promise.resolve().then(() => clientWork.run(() => void runPass(stream)));
 }
 
 async function runPass(stream: WatchStream): Promise<void> {
   stream.isDue = false;
-  await readFor(stream, ({ data }, at) => clientWork.runSteps(pass(stream, data, at)));
-  if (stream.owesProgress) await readFor(stream, (_store, at) => reportProgress(stream, at));
+  await readForStream(stream, ({ data }, at) => clientWork.runSteps(pass(stream, data, at)));
+  if (stream.owesProgress) await readForStream(stream, (_store, at) => reportProgress(stream, at));
   // Collected changes would stay in memory after their compaction, for as long as the client lags.
   if (stream.isLagging) for (const watch of stream.due) stream.feed.leave(watch);
   const isDue = stream.isDue || stream.due.size > 0;
   if (isDue && !stream.isLagging && !isEnded(stream))
     void clientWork.runLater(() => runPass(stream));
-  else stream.isPassing = false;
+  else stream.isPassActive = false;
 }
 
 /** Between two steps the client may create and cancel watches, and more may be committed. */
@@ -79,58 +79,59 @@ function* deliver(stream: WatchStream, watch: Watch, data: Keyspace, at: Moment)
     cancel(stream, watch, at, errors.compacted[0], at.compacted);
     return changesPerResponse;
   }
-  const { answers } = stream;
+  const { responses } = stream;
   const [cursor, history] = [
     { options, intervals, seen },
     { data, revision, matched },
   ];
-  const builtMax = answers.reserve === undefined ? Number.POSITIVE_INFINITY : unreservedEventsMax;
-  let found = yield* eventsFor(cursor, { ...history, builtMax });
-  if (found === null) return 1;
+  const builtMax = responses.reserve === undefined ? Number.POSITIVE_INFINITY : unreservedEventsMax;
+  let batch = yield* collectEvents(cursor, { ...history, builtMax });
+  if (batch === null) return 1;
   const reservation =
-    found.count > builtMax ? answers.reserve?.(found.count * heldEventBytes) : undefined;
+    batch.count > builtMax ? responses.reserve?.(batch.count * heldEventBytes) : undefined;
   try {
     if (reservation !== undefined) {
-      found = null;
+      batch = null;
       if (reservation.turn !== null) yield* waitFor(reservation.turn);
-      found = isEnded(stream) ? null : yield* eventsFor(cursor, history);
-      if (found === null) return 1;
+      batch = isEnded(stream) ? null : yield* collectEvents(cursor, history);
+      if (batch === null) return 1;
     }
-    return yield* sendFound(stream, watch, found, { data, at, seen });
+    return yield* sendBatch(stream, watch, batch, { data, at, seen });
   } finally {
     reservation?.release();
   }
 }
 
-type Reading = { readonly data: Keyspace; readonly at: Moment; readonly seen: number };
+type ReadPosition = { readonly data: Keyspace; readonly at: Moment; readonly seen: number };
 
-function* sendFound(
+function* sendBatch(
   stream: WatchStream,
   watch: Watch,
-  found: Found,
-  { data, at, seen }: Reading,
+  batch: EventBatch,
+  { data, at, seen }: ReadPosition,
 ): Steps<number> {
-  if (!isLong(found)) {
-    const values = readValues(found.events.flatMap(({ kv, prev_kv }) => [kv, prev_kv]));
-    if ((yield* whileKept(values, { store: { data }, at: { data: seen } })) === null) return 1;
+  if (!isLong(batch)) {
+    const values = readValues(batch.events.flatMap(({ kv, prev_kv }) => [kv, prev_kv]));
+    if ((yield* runUnlessCompacted(values, { store: { data }, at: { data: seen } })) === null)
+      return 1;
   }
-  sendEvents(stream, watch, found, at);
-  stream.feed.advance(watch, found.upTo);
-  return changesPerResponse + found.looked + found.bytes / bytesPerChange;
+  sendEvents(stream, watch, batch, at);
+  stream.feed.advance(watch, batch.upTo);
+  return changesPerResponse + batch.scanned + batch.bytes / bytesPerChange;
 }
 
-function sendEvents(stream: WatchStream, watch: Watch, found: Found, at: Moment): void {
-  const { answers, call, watches } = stream;
-  const { events } = found;
+function sendEvents(stream: WatchStream, watch: Watch, batch: EventBatch, at: Moment): void {
+  const { responses, call, watches } = stream;
+  const { events } = batch;
   if (events.length === 0 || watches.get(watch.id) !== watch || isEnded(stream)) return;
   watch.sentMs = performance.now();
-  for (const fragment of watch.options.fragment ? fragmentsOf(events) : [{ events }]) {
-    const header = headerOf(call, at.data);
+  for (const fragment of watch.options.fragment ? splitIntoFragments(events) : [{ events }]) {
+    const header = createResponseHeader(call, at.data);
     const response = create(watchResponse, { header, watch_id: watch.id, ...fragment });
-    if (isLong(found) && answers.sendLong !== undefined) {
+    if (isLong(batch) && responses.sendLong !== undefined) {
       stream.isLagging = true;
       const isReserved = events.length > unreservedEventsMax;
-      answers.sendLong(response, isReserved ? 0 : fragment.events.length * heldEventBytes);
-    } else stream.isLagging = !answers.send(response);
+      responses.sendLong(response, isReserved ? 0 : fragment.events.length * heldEventBytes);
+    } else stream.isLagging = !responses.send(response);
   }
 }

@@ -1,15 +1,15 @@
 /** Builds a watch's next events from the store's changes. */
 
-import { keyValueOf } from "../../stateMachine/etcd/keyValues.ts";
+import { toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
 import { type Event, event, type WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, type Interval, isWithin } from "../../store/bytes.ts";
 import { changesAfter, isKept, type Keyspace, versionAt } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Version } from "../../store/version.ts";
-import { sizeOf } from "./fragments.ts";
+import { measureEvent } from "./fragments.ts";
 
-/** Most events in one response; the rest follows in the next. A revision is never split. */
+/** Maximum number of events in one response; the rest follows in the next. A revision is never split. */
 const eventsMax = 1_000;
 const eventBytesMax = 1_048_576;
 /** Changes that one watch reads before the next one has its turn. */
@@ -36,7 +36,7 @@ export type History = {
 };
 
 /** The next events of a watch. */
-export type Found = {
+export type EventBatch = {
   readonly events: readonly Event[];
   /** More than the length of `events` if there are over `builtMax`. These events must not be sent then. */
   readonly count: number;
@@ -45,26 +45,26 @@ export type Found = {
   /** The revision up to which they are complete. */
   readonly upTo: number;
   /** The number of changes that were read. */
-  readonly looked: number;
+  readonly scanned: number;
 };
 
 /** @returns null if changes after `seen` were compacted meanwhile */
-export function* eventsFor(
+export function* collectEvents(
   { options, intervals, seen }: Cursor,
   { data, revision, matched, builtMax = Number.POSITIVE_INFINITY }: History,
-): Steps<Found | null> {
+): Steps<EventBatch | null> {
   if (!isKept(data, seen)) return null;
   const events: Event[] = [];
   let count = 0;
-  let looked = 0;
+  let scanned = 0;
   let bytes = 0;
   let upTo = seen;
   for (const version of matched ?? changesAfter(data, seen)) {
     if (version.modRevision > revision) break;
-    looked += 1;
-    const isFull = count >= eventsMax || bytes > eventBytesMax || looked > changesMax;
-    if (isFull && version.modRevision > upTo) return { events, count, bytes, upTo, looked };
-    if (looked % changesAtOnce === 0) {
+    scanned += 1;
+    const isFull = count >= eventsMax || bytes > eventBytesMax || scanned > changesMax;
+    if (isFull && version.modRevision > upTo) return { events, count, bytes, upTo, scanned };
+    if (scanned % changesAtOnce === 0) {
       yield;
       if (!isKept(data, seen)) return null;
     }
@@ -74,23 +74,23 @@ export function* eventsFor(
     count += 1;
     if (count > builtMax) continue;
     const previous = options.prev_kv ? versionAt(data, version.key, upTo - 1) : null;
-    const found = eventOf(version, previous);
-    bytes += sizeOf(found);
-    events.push(found);
+    const built = toEvent(version, previous);
+    bytes += measureEvent(built);
+    events.push(built);
   }
-  return { events, count, bytes, upTo: Math.max(upTo, revision), looked };
+  return { events, count, bytes, upTo: Math.max(upTo, revision), scanned };
 }
 
-function eventOf(version: Version, previous: Version | null): Event {
+function toEvent(version: Version, previous: Version | null): Event {
   return create(event, {
     type: version.version === 0 ? "DELETE" : "PUT",
-    kv: keyValueOf(version),
-    prev_kv: previous === null ? null : keyValueOf(previous),
+    kv: toKeyValue(version),
+    prev_kv: previous === null ? null : toKeyValue(previous),
   });
 }
 
 /** Whether one large revision has made the events too many to encode at once. */
-export function isLong({ events, bytes }: Found): boolean {
+export function isLong({ events, bytes }: EventBatch): boolean {
   return events.length > eventsMax || bytes > 2 * eventBytesMax;
 }
 

@@ -5,10 +5,10 @@ import { send, type Watch, type WatchStream } from "./watchStream.ts";
 /** A watch with `progress_notify` gets a notification after this long without events. */
 export const progressMs = 600_000;
 
-/** Responds to a progress request once all watches are in step with this member. `at` must be the current moment. */
+/** Responds to a progress request once all watches are synced with this member. `at` must be the current moment. */
 export function reportProgress(stream: WatchStream, at: Moment): void {
   if (!stream.owesProgress || stream.isLagging) return;
-  if (![...stream.watches.values()].every((watch) => isInStep(stream, watch, at))) {
+  if (![...stream.watches.values()].every((watch) => isSynced(stream, watch, at))) {
     stream.feed.afterNextScan(stream.wake);
     return;
   }
@@ -20,7 +20,7 @@ export function notifyOfProgress(stream: WatchStream, at: Moment): void {
   const nowMs = performance.now();
   for (const watch of stream.watches.values()) {
     const isDue = watch.options.progress_notify && nowMs - watch.sentMs > progressMs;
-    if (!isDue || stream.isLagging || !isInStep(stream, watch, at)) continue;
+    if (!isDue || stream.isLagging || !isSynced(stream, watch, at)) continue;
     watch.sentMs = nowMs;
     send(stream, at.data, { watch_id: watch.id });
   }
@@ -31,6 +31,6 @@ export function notifyOfProgress(stream: WatchStream, at: Moment): void {
  * one than they have seen would lose events, and a lower one would repeat them. A watch is ahead if it was resumed at
  * a member that lags.
  */
-function isInStep({ feed }: WatchStream, watch: Watch, at: Moment): boolean {
+function isSynced({ feed }: WatchStream, watch: Watch, at: Moment): boolean {
   return feed.seenBy(watch) === at.data;
 }

@@ -6,7 +6,7 @@
  */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
-import type { Service } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/service.ts";
 import { isEnabled, type Lookup } from "../../stateMachine/etcd/rights.ts";
 import type { Steps } from "../../store/steps.ts";
 import { areCurrent } from "./watchRights.ts";
@@ -14,15 +14,15 @@ import type { WatchStream } from "./watchStream.ts";
 
 type Registry = { readonly streams: Set<WatchStream>; readonly close: () => void };
 
-const registries = new WeakMap<Service, Registry>();
+const registries = new WeakMap<NodeApi, Registry>();
 
 const checkAfterMs = 500;
 /** About 0.2 ms of work. */
 const checkedAtOnce = 100;
 
-export type Watching = { readonly calls: number; readonly watches: number };
+export type WatchCounts = { readonly calls: number; readonly watches: number };
 
-export function watchingAt(service: Service): Watching {
+export function countWatches(service: NodeApi): WatchCounts {
   const streams = [...(registries.get(service)?.streams ?? [])];
   const watches = streams.reduce((sum, stream) => sum + stream.watches.size, 0);
   return { calls: streams.length, watches };
@@ -45,7 +45,7 @@ export function register(stream: WatchStream): () => void {
   };
 }
 
-function openRegistry({ store }: Service): Registry {
+function openRegistry({ store }: NodeApi): Registry {
   const streams = new Set<WatchStream>();
   let timer: NodeJS.Timeout | undefined;
 

@@ -3,12 +3,12 @@
  * whether they still hold, however many watches the stream has and whatever else is written.
  */
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
-import { intervalOf } from "../../stateMachine/etcd/range.ts";
+import { toInterval } from "../../stateMachine/etcd/range.ts";
 import { type Lookup, type Rights, rightsOf } from "../../stateMachine/etcd/rights.ts";
 import type { WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import type { Call } from "./context.ts";
-import { isStanding } from "./tokens.ts";
+import { isCredentialValid } from "./tokens.ts";
 
 export type WatchRights = {
   readonly rights: Rights;
@@ -23,7 +23,7 @@ export function readRights({ caller, token }: Call, lookup: Lookup): WatchRights
     records.set(key, value);
     return value;
   };
-  if (!isStanding(recording, token)) throw new EtcdError("tokenEnded");
+  if (!isCredentialValid(recording, token)) throw new EtcdError("tokenEnded");
   return { rights: rightsOf(recording, caller), records };
 }
 
@@ -33,12 +33,12 @@ export function areCurrent({ records }: WatchRights, lookup: Lookup): boolean {
 }
 
 /** @returns null if the watch is allowed */
-export function whyForbidden(
+export function findDenialReason(
   { rights }: WatchRights,
   { key, range_end }: WatchCreateRequest,
 ): string | null {
   try {
-    rights.requireRead(intervalOf(key, range_end));
+    rights.requireRead(toInterval(key, range_end));
     return null;
   } catch (error) {
     if (error instanceof EtcdError) return error.message;

@@ -7,9 +7,9 @@ import {
 } from "../../stateMachine/etcd/schema.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import type { ChangeFeed, ChangeReader } from "./changeFeed.ts";
-import { type Call, headerOf } from "./context.ts";
-import type { Answers } from "./streamTypes.ts";
-import { areCurrent, readRights, type WatchRights, whyForbidden } from "./watchRights.ts";
+import { type Call, createResponseHeader } from "./context.ts";
+import type { ResponseStream } from "./streamTypes.ts";
+import { areCurrent, findDenialReason, readRights, type WatchRights } from "./watchRights.ts";
 
 export type Watch = ChangeReader & {
   readonly id: number;
@@ -20,21 +20,21 @@ export type Watch = ChangeReader & {
 
 export type WatchStream = {
   readonly call: Call;
-  readonly answers: Answers<WatchResponse>;
+  readonly responses: ResponseStream<WatchResponse>;
   readonly feed: ChangeFeed;
   readonly watches: Map<number, Watch>;
   /** The watches that may have events to send, in the order of their turns. */
   readonly due: Set<Watch>;
-  /** Plans a pass through the due watches. */
+  /** Schedules a pass through the due watches. */
   readonly wake: () => void;
   lastId: number;
-  /** The client has not taken what it was sent. */
+  /** The client has not read what it was sent. */
   isLagging: boolean;
   /** Another pass is needed. */
   isDue: boolean;
-  /** A pass is planned or under way. */
-  isPassing: boolean;
-  isOver: boolean;
+  /** A pass is scheduled or running. */
+  isPassActive: boolean;
+  hasFailed: boolean;
   /** The client has asked for a progress report. */
   owesProgress: boolean;
   /** All watches are allowed under these rights; null until the first read. */
@@ -45,7 +45,7 @@ export type WatchStream = {
  * Reads the committed state for a stream. It first cancels the watches that are no longer allowed, so nothing is sent
  * under outdated rights. An error ends the stream.
  */
-export async function readFor(
+export async function readForStream(
   stream: WatchStream,
   read: (store: Store, at: Moment, rights: WatchRights) => unknown,
 ): Promise<void> {
@@ -60,20 +60,20 @@ export async function readFor(
       return read(store, at, stream.rights);
     });
   } catch (error) {
-    stream.isOver = true;
-    stream.answers.end(error);
+    stream.hasFailed = true;
+    stream.responses.end(error);
   }
 }
 
 function cancelForbidden(stream: WatchStream, rights: WatchRights, at: Moment): void {
   for (const watch of stream.watches.values()) {
-    const reason = whyForbidden(rights, watch.options);
+    const reason = findDenialReason(rights, watch.options);
     if (reason !== null) cancel(stream, watch, at, reason);
   }
 }
 
-export function isEnded({ call, isOver }: WatchStream): boolean {
-  return isOver || call.signal.aborted;
+export function isEnded({ call, hasFailed }: WatchStream): boolean {
+  return hasFailed || call.signal.aborted;
 }
 
 /** @param response without its header */
@@ -82,9 +82,9 @@ export function send(
   revision: number,
   response: Partial<WatchResponse>,
 ): void {
-  const header = headerOf(stream.call, revision);
+  const header = createResponseHeader(stream.call, revision);
   const wasLagging = stream.isLagging;
-  stream.isLagging = !stream.answers.send(create(watchResponse, { ...response, header }));
+  stream.isLagging = !stream.responses.send(create(watchResponse, { ...response, header }));
   if (wasLagging && !stream.isLagging) stream.wake();
 }
 

@@ -1,5 +1,5 @@
 /**
- * Decides when clients' calls begin: at once while nobody waits, and otherwise in turn.
+ * Decides when clients' calls start: at once while nobody waits, and otherwise in turn.
  *
  * A client can send and cancel thousands of calls in one go, for less than it costs to begin one of them
  * (CVE-2023-44487). So only a few calls that arrive together begin at once. If there are more, they wait, and so does
@@ -17,7 +17,10 @@ export type CallQueue = (calls: readonly WaitingCall[]) => void;
 
 /** About as many as the leader takes at once: some milliseconds of work. */
 const callsPerTurn = 256;
-/** Most calls from one piece that begin at once. Clients with more open calls rarely send them in one piece. */
+/**
+ * Maximum number of calls from one piece that begin at once. Clients with more open calls rarely send them in one
+ * piece.
+ */
 const atOnceMax = 8;
 /** The share of a turn's calls that earlier turns may have used up. */
 const carriedShareMax = 1 / 8;
@@ -25,11 +28,11 @@ const carriedShareMax = 1 / 8;
 export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
   const waiting = createRoundRobin<Wire, WaitingCall>();
   /** How many calls may still begin in this turn of the event loop. */
-  let left = perTurn;
+  let remaining = perTurn;
   let isDue = false;
 
   function turn(): void {
-    for (left = perTurn; left > 0; left -= 1) {
+    for (remaining = perTurn; remaining > 0; remaining -= 1) {
       const call = waiting.next(takeFirstOpen);
       if (call === undefined) break;
       call.begin();
@@ -39,15 +42,15 @@ export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
   }
 
   return (calls) => {
-    const isFree = waiting.size() === 0 && calls.length <= Math.min(atOnceMax, left);
+    const startsAtOnce = waiting.size() === 0 && calls.length <= Math.min(atOnceMax, remaining);
     for (const call of calls) {
-      if (isFree) {
-        left -= 1;
+      if (startsAtOnce) {
+        remaining -= 1;
         call.begin();
       } else waiting.add(call.stream.wire.address, call.stream.wire, call);
     }
     // A few calls count towards later turns too, so that a single call needs no callback.
-    if (isDue || (isFree && left > perTurn * (1 - carriedShareMax))) return;
+    if (isDue || (startsAtOnce && remaining > perTurn * (1 - carriedShareMax))) return;
     isDue = true;
     setImmediate(turn);
   };

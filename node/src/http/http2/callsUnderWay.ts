@@ -2,17 +2,17 @@
 import { codes } from "./frames.ts";
 import { reset, type Stream } from "./stream.ts";
 
-export type CallsUnderWay = { add(stream: Stream): void; delete(stream: Stream): void };
+export type OpenCalls = { add(stream: Stream): void; delete(stream: Stream): void };
 
-export function createCallsUnderWay(callsMax: number): CallsUnderWay {
+export function createOpenCalls(callsMax: number): OpenCalls {
   /** The oldest call comes first. */
   const addresses = new Map<string, Set<Stream>>();
   let count = 0;
 
-  function cutOldest(): void {
-    let most = new Set<Stream>();
-    for (const streams of addresses.values()) if (streams.size > most.size) most = streams;
-    const [oldest] = most;
+  function resetOldest(): void {
+    let largest = new Set<Stream>();
+    for (const streams of addresses.values()) if (streams.size > largest.size) largest = streams;
+    const [oldest] = largest;
     // etcd's clients retry a call that ends like this.
     if (oldest !== undefined) reset(oldest, codes.internal);
   }
@@ -24,7 +24,7 @@ export function createCallsUnderWay(callsMax: number): CallsUnderWay {
       if (streams === undefined) addresses.set(address, new Set([stream]));
       else streams.add(stream);
       count += 1;
-      if (count > callsMax) cutOldest();
+      if (count > callsMax) resetOldest();
     },
     delete(stream) {
       const { address } = stream.wire;

@@ -35,7 +35,7 @@ export function createFairQueue(waitingMax: number): FairQueue {
   return ({ address, name, signal }, work) =>
     new Promise((resolve, reject) => {
       const begin = async (): Promise<void> => {
-        if (signal.aborted) reject(overloaded("its turn came too late"));
+        if (signal.aborted) reject(overloaded("the request expired in the queue"));
         else await work().then(resolve, reject);
       };
       waiting.add(address, name, { begin, refuse: reject });

@@ -2,7 +2,7 @@
 import { ClusterError } from "../../errors.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { createCommandBudget } from "../../runtime/calls/commandBudget.ts";
-import type { Room, Service } from "../../runtime/service.ts";
+import type { NodeApi, Room } from "../../runtime/service.ts";
 import {
   type ConcurrencyBounds,
   type ConcurrencyLimit,
@@ -36,13 +36,13 @@ const proofsMax = 32;
 
 /** Each has its own window: writes wait for disks, reads for peers, quotes for the host. */
 export type Guard = {
-  readonly service: Service;
+  readonly service: NodeApi;
   readonly writes: ConcurrencyLimit;
   readonly reads: ConcurrencyLimit;
 };
 
 /** @throws through the service: CallError overloaded, before anything was begun */
-export function guardService(service: Service, limits: ConcurrencyBounds = callLimits): Guard {
+export function guardService(service: NodeApi, limits: ConcurrencyBounds = callLimits): Guard {
   const nowMs = () => performance.now();
   const writes = createConcurrencyLimit(limits, nowMs);
   const reads = createConcurrencyLimit(limits, nowMs);

@@ -3,10 +3,10 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
-import type { Service } from "../../runtime/service.ts";
-import { userOfCertificate } from "../auth/certificate.ts";
-import { networkOfClient } from "../clientAddress.ts";
-import { callerOf } from "../etcd/tokens.ts";
+import type { NodeApi } from "../../runtime/service.ts";
+import { findCertificateUser } from "../auth/certificate.ts";
+import { getClientNetwork } from "../clientAddress.ts";
+import { verifyToken } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
 import { connectionOf } from "../streamSocket.ts";
 import { networkOf } from "./fairQueue.ts";
@@ -47,7 +47,7 @@ const clock = {
 
 export function createRateLimit(
   most: number,
-  service: Service,
+  service: NodeApi,
   { nowMs, pause }: typeof clock = clock,
 ): RateLimit {
   const counts = new Map<string, number>();
@@ -82,9 +82,9 @@ export function createRateLimit(
     // Looked up locally: to ask the leader about each invalid token would cost more than the limit saves.
     const user =
       token === undefined
-        ? userOfCertificate(service, socket)
+        ? findCertificateUser(service, socket)
         : service.store.read("local", (_store, _at, lookup) =>
-            callerOf(lookup, token, service.timeMs()),
+            verifyToken(lookup, token, service.timeMs()),
           );
     // An invalid token is refused later. Here it counts as no user.
     const known = user.catch(() => null);
@@ -95,7 +95,7 @@ export function createRateLimit(
     refusalOf(request) {
       const { url = "", headers, socket } = request;
       if (uncounted.test(url)) return null;
-      const network = networkOfClient(request);
+      const network = getClientNetwork(request);
       const caller = callerBy(headers.authorization, connectionOf(socket), network);
       const decide = (known: string) => {
         const waitMs = take(known);

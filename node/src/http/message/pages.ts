@@ -10,14 +10,14 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { isIP } from "node:net";
 import { TLSSocket } from "node:tls";
 import { quoted } from "../../errors.ts";
-import type { Service } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/service.ts";
 import { connectionOf } from "../streamSocket.ts";
 import { RequestError } from "./problem.ts";
 
 const allowed = "access-control-allow-origin";
 
 export type Pages = {
-  readonly service: Pick<Service, "status">;
+  readonly service: Pick<NodeApi, "status">;
   /** Origins such as "https://app.example". */
   readonly origins: readonly string[];
 };

@@ -1,7 +1,7 @@
 /** Reads the parameters of a URL: only known ones, also in snake_case, once each, with valid values. */
 import { quoted } from "../../errors.ts";
 import { snakeCase } from "../../framework/alias.ts";
-import { type Bytes, bytesOf } from "../../store/bytes.ts";
+import { type Bytes, toBytes } from "../../store/bytes.ts";
 import { invalid } from "./jsonBody.ts";
 import type { RequestError } from "./problem.ts";
 
@@ -89,7 +89,7 @@ export function bytesIn(search: string, name: string): Bytes {
   const decoded = given
     .replaceAll("+", " ")
     .replace(/%(..)/g, (_, digits) => String.fromCharCode(Number.parseInt(digits, 16)));
-  return bytesOf(decoded);
+  return toBytes(decoded);
 }
 
 function refuse(query: Query, name: string, expected: string): RequestError {

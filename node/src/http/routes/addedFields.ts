@@ -1,17 +1,17 @@
 /** Adds the fields that services declare for clients of earlier systems (framework/addedFields.ts) to responses. */
 import { ClusterError } from "../../errors.ts";
-import type { AddedFieldsContext, AnsweringNode } from "../../framework/addedFields.ts";
+import type { AddedFieldsContext, RespondingNode } from "../../framework/addedFields.ts";
 import type { AnyService } from "../../framework/anyService.ts";
-import { answerQuery } from "../../framework/query.ts";
-import { within } from "../../runtime/hosting/serviceHost.ts";
-import type { Service } from "../../runtime/service.ts";
-import { identify, type Shown } from "../etcd/tokens.ts";
+import { executeQuery } from "../../framework/query.ts";
+import { runWithServiceDeadline } from "../../runtime/hosting/serviceHost.ts";
+import type { NodeApi } from "../../runtime/service.ts";
+import { identify, type RequestCredentials } from "../etcd/tokens.ts";
 
 /** A request at this node. `shown` has the caller's credentials. */
 export type RouteRequest = {
-  readonly service: Service;
+  readonly service: NodeApi;
   readonly route: string;
-  readonly shown: Shown;
+  readonly shown: RequestCredentials;
 };
 
 /** @returns the fields that these services add to the route's response, except those that it has already */
@@ -53,7 +53,7 @@ function createContext(definition: AnyService, request: RouteRequest): AddedFiel
   };
 }
 
-function describeNode(service: Service): AnsweringNode {
+function describeNode(service: NodeApi): RespondingNode {
   const { node, role, leader, term, members, quorum } = service.status();
   return {
     instanceId: node.instanceId,
@@ -67,7 +67,7 @@ function describeNode(service: Service): AnsweringNode {
 }
 
 /** @returns the time since this node heard from the leader: 0 at the leader, null if none is known */
-function findLeaderAgeMs(service: Service): number | null {
+function findLeaderAgeMs(service: NodeApi): number | null {
   try {
     return service.members().find(({ role }) => role === "leader")?.lastHeardMs ?? null;
   } catch (error) {
@@ -96,7 +96,7 @@ async function queryLocally(
   const { status, value } = await service.store.read("local", (store, at, lookup) => {
     const local = { store, at, lookup, seen, nowMs: service.timeMs(), chain };
     const input = { params: {}, query: null, caller };
-    return within(definition, () => answerQuery(definition, call, input, local));
+    return runWithServiceDeadline(definition, () => executeQuery(definition, call, input, local));
   });
   return status === 200 ? value : null;
 }

@@ -1,5 +1,5 @@
 /** Describes aliases for OpenAPI: what the routes behind them take, by the clients' names. */
-import type { Alias, Meaning } from "../../framework/alias.ts";
+import type { Alias, AliasTarget } from "../../framework/alias.ts";
 import { jsonType } from "../message/answer.ts";
 
 type Schema = Json & { readonly properties?: Json; readonly required?: readonly string[] };
@@ -8,7 +8,7 @@ type Schema = Json & { readonly properties?: Json; readonly required?: readonly 
 export function takenByAlias(alias: Alias, takenBy: (to: string) => Taken): Taken {
   if ("to" in alias) return takenFor(alias.route, alias, takenBy(alias.to));
   const choices = Object.entries(alias.each).flatMap(([value, meaning]) => {
-    const [, other] = meaning.lacking ?? [];
+    const [, other] = meaning.fallback ?? [];
     return (other === undefined ? [meaning] : [meaning, other]).map((one) => [value, one] as const);
   });
   const each: Json[] = choices.map(([value, meaning]) => {
@@ -34,9 +34,9 @@ const reshaped = {
   200: { description: "In the form that its clients expect.", content: { [jsonType]: {} } },
 };
 
-function takenFor(route: string, meaning: Meaning, own: Taken): Taken {
+function takenFor(route: string, meaning: AliasTarget, own: Taken): Taken {
   const { to, names = {}, defaults = {}, values = {} } = meaning;
-  const taken = meaning.answer === undefined ? own : { ...own, answers: reshaped };
+  const taken = meaning.mapResponse === undefined ? own : { ...own, answers: reshaped };
   const theirs = new Map(Object.entries(names).map(([name, own]) => [own, name]));
   const named = (own: string) => theirs.get(own) ?? own;
   const parameters = taken.parameters

@@ -3,9 +3,9 @@
  * request is rewritten for the route that it means, and answered by that.
  */
 import type { Context } from "hono";
-import { type Alias, type Fields, meaningOf, translated } from "../../framework/alias.ts";
-import { isRefusal, problemOf } from "../../framework/refusal.ts";
-import { filled, partsOf } from "../../framework/route.ts";
+import { type Alias, type Fields, resolveAlias, translateFields } from "../../framework/alias.ts";
+import { formatProblem, isRefusal } from "../../framework/refusal.ts";
+import { fillRouteParams, parseRoute } from "../../framework/route.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { commandBytesMax } from "../../stateMachine/limits.ts";
 import { type Answer, answerSteps } from "../message/answer.ts";
@@ -29,7 +29,7 @@ export function aliasRoutes(
     endpoints.flatMap(({ declared }) => (declared ? [[declared.call.route, declared]] : [])),
   );
   return aliases.map((alias): Endpoint => {
-    const { method, path } = partsOf(alias.route);
+    const { method, path } = parseRoute(alias.route);
     return {
       method,
       path: path.replace(/:(\w+)/g, "{$1}"),
@@ -56,8 +56,8 @@ async function answerAlias(
   const isRead = req.method === "GET" || req.method === "HEAD";
   const body = isRead ? "" : await readBody(req.raw, commandBytesMax);
   const given = await fieldsIn(body);
-  const { to, answer: reshape } = meaningOf(alias, isRead ? req.query() : given);
-  if (partsOf(to).method === "GET" && Buffer.byteLength(body) > queryBytesMax) {
+  const { to, mapResponse: reshape } = resolveAlias(alias, isRead ? req.query() : given);
+  if (parseRoute(to).method === "GET" && Buffer.byteLength(body) > queryBytesMax) {
     throw tooLarge(queryBytesMax);
   }
   const declared = calls.get(to);
@@ -75,7 +75,7 @@ async function answerAlias(
 
 function refusal(error: unknown): Answer {
   if (!isRefusal(error)) throw error;
-  return { status: error.status, type: problemType, headers: {}, body: problemOf(error) };
+  return { status: error.status, type: problemType, headers: {}, body: formatProblem(error) };
 }
 
 type Meant = {
@@ -88,17 +88,17 @@ type Meant = {
 
 function meant(alias: Alias, { to, declared, given, isHead }: Meant, { req }: Context): Request {
   const url = new URL(req.url);
-  const { method, path } = partsOf(to);
+  const { method, path } = parseRoute(to);
   const headers = new Headers(req.raw.headers);
   headers.delete("content-length");
   const { query: querySchema, body: bodySchema } = declared?.call.options ?? {};
   const inUrl = Object.fromEntries(url.searchParams);
   const params = paramsOf(path, [req.param(), given, inUrl]);
-  url.pathname = filled(path, params);
+  url.pathname = fillRouteParams(path, params);
   if (method === "GET") {
     // Translated separately first: merging a body of 100,000 fields takes long.
-    const inBody = translated(alias, querySchema, given) as Fields | undefined;
-    const inQuery = translated(alias, querySchema, inUrl) as Fields | undefined;
+    const inBody = translateFields(alias, querySchema, given) as Fields | undefined;
+    const inQuery = translateFields(alias, querySchema, inUrl) as Fields | undefined;
     // Both have the defaults, which must not replace what the other one was given.
     const query = Object.keys(given).length === 0 ? { ...inQuery } : { ...inQuery, ...inBody };
     // Parameters of the alias's path that the call's own path lacks belong into its query.
@@ -111,7 +111,7 @@ function meant(alias: Alias, { to, declared, given, isHead }: Meant, { req }: Co
     return new Request(url, { method: isHead ? "HEAD" : "GET", headers });
   }
   headers.set("content-type", "application/json");
-  const sent = unlessTooDeep(() => JSON.stringify(translated(alias, bodySchema, given)));
+  const sent = unlessTooDeep(() => JSON.stringify(translateFields(alias, bodySchema, given)));
   return new Request(url, { method, headers, ...(sent !== undefined && { body: sent }) });
 }
 

@@ -6,7 +6,7 @@
  */
 import { readFileSync } from "node:fs";
 import { quoted } from "../../errors.ts";
-import type { Service } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/service.ts";
 import type { Answer } from "../message/answer.ts";
 import { RequestError } from "../message/problem.ts";
 
@@ -80,7 +80,7 @@ export function wantsPage(accept = ""): boolean {
   return accept.includes("text/html");
 }
 
-export function answerPage(service: Pick<Service, "live">): Answer {
+export function answerPage(service: Pick<NodeApi, "live">): Answer {
   const page = answerFile("index.html");
   const headers = {
     ...page.headers,
@@ -107,7 +107,7 @@ function isName(name: string): name is Name {
 }
 
 /** The members' origins, for when this node ends. Members write their URLs, so only origins pass. */
-function originsOf({ live }: Pick<Service, "live">): readonly string[] {
+function originsOf({ live }: Pick<NodeApi, "live">): readonly string[] {
   const urls = live().members?.map(({ endpoint }) => URL.parse(endpoint)) ?? [];
   return urls.flatMap((url) => (url !== null && /^https?:$/.test(url.protocol) ? url.origin : []));
 }

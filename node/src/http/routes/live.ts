@@ -11,8 +11,8 @@ import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { printable } from "../../runtime/lib/printable.ts";
 import type { Count } from "../../runtime/ports.ts";
-import type { LiveReport, Service } from "../../runtime/service.ts";
-import { networkOfClient } from "../clientAddress.ts";
+import type { LiveReport, NodeApi } from "../../runtime/service.ts";
+import { getClientNetwork } from "../clientAddress.ts";
 
 export const livePath = "/ws/metrics";
 
@@ -48,7 +48,7 @@ export type Live = {
 type Client = { readonly socket: WebSocket; readonly network: string; missed: number };
 
 export function serveLive(
-  { live }: Pick<Service, "live">,
+  { live }: Pick<NodeApi, "live">,
   count: Count,
   limits: LiveLimits = liveLimits,
 ): Live {
@@ -98,7 +98,7 @@ export function serveLive(
 
   return {
     welcome(request, socket, head) {
-      const network = networkOfClient(request);
+      const network = getClientNetwork(request);
       sockets.handleUpgrade(request, socket, head, (opened) => {
         count("http_requests_total", { path: livePath, status: "101" });
         begin({ socket: opened, network, missed: 0 });

@@ -3,18 +3,18 @@
 import type { Context } from "hono";
 import { quoted } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
-import { keysThatAre } from "../../framework/command.ts";
+import { listKeysWithOption } from "../../framework/command.ts";
 import { CallError, overloaded } from "../../runtime/calls/calls.ts";
-import { written } from "../../runtime/proofs/proof.ts";
-import { reasonsIn } from "../../runtime/report/live.ts";
-import { summed } from "../../runtime/report/peersSummed.ts";
+import { toProofJson } from "../../runtime/proofs/proof.ts";
+import { explainNullFields } from "../../runtime/report/live.ts";
+import { sumPeerTraffic } from "../../runtime/report/peersSummed.ts";
 import type { Consistency, LogPage, LogRecord } from "../../runtime/service.ts";
 import { rangeBytesMax } from "../../stateMachine/limits.ts";
 import { type Bytes, isWithin } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
-import { readableBy, refusedTo, rightsFor } from "../auth/caller.ts";
-import { endOfCertificate, userOfCertificate } from "../auth/certificate.ts";
-import { networkOfClient } from "../clientAddress.ts";
+import { createDenialHandler, createReadFilter, readCallerRights } from "../auth/caller.ts";
+import { findCertificateUser, getCertificateExpiryMs } from "../auth/certificate.ts";
+import { getClientNetwork } from "../clientAddress.ts";
 import { type Answer, answerJson, answerText } from "../message/answer.ts";
 import { readBody } from "../message/body.ts";
 import { readFields, readTexts } from "../message/jsonBody.ts";
@@ -68,7 +68,7 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/peers/stats",
     about: "latency and traffic, summed over all members",
-    handle: ({ service }) => answerJson(summed(service.peers())),
+    handle: ({ service }) => answerJson(sumPeerTraffic(service.peers())),
   },
   {
     method: "GET",
@@ -188,7 +188,7 @@ function peers({ service }: AppOptions): Answer {
 
 function live({ service }: AppOptions): Answer {
   const report = service.live();
-  return answerJson({ ...report, reasons: reasonsIn(report) });
+  return answerJson({ ...report, reasons: explainNullFields(report) });
 }
 
 async function log({ service, services, jobs }: Parts, context: Context): Promise<Answer> {
@@ -201,7 +201,7 @@ async function log({ service, services, jobs }: Parts, context: Context): Promis
     otherwise: latest,
   });
   const shown = shownIn(context);
-  const mayRead = readableBy(await rightsFor(service, shown));
+  const mayRead = createReadFilter(await readCallerRights(service, shown));
   const read = () => service.log(from, limit, mayRead);
   // Clients of earlier systems send no parameters. Their fields would make a large page a third larger.
   if (searchOf(context) !== "") return jobs.inSteps(logSteps(read));
@@ -233,20 +233,20 @@ function* logSteps(read: () => LogPage, onEntry?: (entry: LogRecord) => void): S
 async function receipt({ service }: AppOptions, context: Context): Promise<Answer> {
   const index = position("index", context.req.param("index") ?? "");
   const shown = shownIn(context);
-  const mayRead = readableBy(await rightsFor(service, shown));
-  return answerJson(await service.receipt(index, mayRead).catch(refusedTo(shown)));
+  const mayRead = createReadFilter(await readCallerRights(service, shown));
+  return answerJson(await service.receipt(index, mayRead).catch(createDenialHandler(shown)));
 }
 
 async function proof(parts: Parts, context: Context<Bindings>): Promise<Answer> {
   const key = bytesIn(searchOf(context), "key");
-  const isOpen = keysThatAre("provable", parts.services).some((keys) => isWithin(key, keys));
+  const isOpen = listKeysWithOption("provable", parts.services).some((keys) => isWithin(key, keys));
   if (!isOpen) await requireReadable(parts, context, key);
-  const leave = parts.proofShares.take(networkOfClient(context.env?.incoming));
+  const leave = parts.proofShares.take(getClientNetwork(context.env?.incoming));
   if (leave === null) throw overloaded("too many proofs are asked for already");
   const signed = await parts.service.proof(key).finally(leave);
   // The proof may be of a later moment, when this caller may no longer read the key.
   if (!isOpen) await requireReadable(parts, context, key);
-  return parts.jobs(() => answerJson(written(signed)));
+  return parts.jobs(() => answerJson(toProofJson(signed)));
 }
 
 async function requireReadable(
@@ -255,10 +255,10 @@ async function requireReadable(
   key: Bytes,
   consistency: Consistency = "local",
 ): Promise<void> {
-  const rights = await rightsFor(service, shownIn(context), consistency);
-  if (readableBy(rights)(key)) return;
+  const rights = await readCallerRights(service, shownIn(context), consistency);
+  if (createReadFilter(rights)(key)) return;
   const reason = `permission denied: ${quoted(Buffer.from(key, "latin1").toString())}`;
-  refusedTo(shownIn(context))(new CallError({ code: "command.denied", reason }, reason));
+  createDenialHandler(shownIn(context))(new CallError({ code: "command.denied", reason }, reason));
 }
 
 async function health({ service, services }: AppOptions, context: Context): Promise<Answer> {
@@ -298,9 +298,9 @@ async function login({ service, login }: Parts, context: Context): Promise<Answe
   if (Object.keys(given).length === 0) {
     // Only a certificate is accepted here, because a token must not prolong itself.
     const { socket } = shownIn(context);
-    const user = await userOfCertificate(service, socket);
+    const user = await findCertificateUser(service, socket);
     if (user !== null) {
-      return answerJson({ token: await login.give(user, endOfCertificate(socket)) });
+      return answerJson({ token: await login.issueToken(user, getCertificateExpiryMs(socket)) });
     }
   }
   const { address = "", message, signature = "" } = given;

@@ -6,8 +6,8 @@
 import { z } from "zod";
 import type { Alias } from "../../framework/alias.ts";
 import type { AnyService, Call } from "../../framework/anyService.ts";
-import { changes } from "../../framework/rights.ts";
-import { keyOf } from "../../framework/tables.ts";
+import { isWrite } from "../../framework/rights.ts";
+import { serviceKey } from "../../framework/tables.ts";
 import { jsonType } from "../message/answer.ts";
 import { problemType } from "../message/problem.ts";
 import { type Json, type Taken, takenByAlias } from "./aliasDocs.ts";
@@ -247,8 +247,8 @@ const ofQueries = [
 
 function permissionOf({ definition, call }: NonNullable<Described["declared"]>): string {
   if (call.options.open === true) return "Open to anyone, even with permissions on.";
-  const right = changes(call) ? "write" : "read";
-  const key = keyOf(definition.name);
+  const right = isWrite(call) ? "write" : "read";
+  const key = serviceKey(definition.name);
   return `With permissions on, for users who may ${right} \`${key}\` or \`${key}/${call.route}\`.`;
 }
 

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Context } from "hono";
 import type { Summary } from "../../framework/summary.ts";
-import { reasonsIn } from "../../runtime/report/live.ts";
+import { explainNullFields } from "../../runtime/report/live.ts";
 import { answerJson } from "../message/answer.ts";
 import type { Bindings, Endpoint } from "./endpoint.ts";
 
@@ -47,7 +47,7 @@ export function summaryRoute(summaries: readonly Summary[], answer: AnswerReques
       return answerJson({
         ...report,
         services: Object.fromEntries(parts.map(({ name, figures }) => [name, figures])),
-        reasons: { ...reasonsIn(report), ...Object.fromEntries(reasons) },
+        reasons: { ...explainNullFields(report), ...Object.fromEntries(reasons) },
       });
     },
   };

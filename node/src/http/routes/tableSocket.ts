@@ -7,7 +7,7 @@
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { networkOfClient } from "../clientAddress.ts";
+import { getClientNetwork } from "../clientAddress.ts";
 
 /** For all streams together. */
 const unsentBytesMax = 32 * 1_024 * 1_024;
@@ -76,7 +76,7 @@ export function serveTableSockets(
       const stop = () => void reader.cancel().catch(() => undefined);
       if (socket.destroyed) return stop();
       socket.once("close", stop);
-      const network = networkOfClient(request);
+      const network = getClientNetwork(request);
       if (!findPlace(network)) return refuse(socket, 503, tooMany);
       server.handleUpgrade(request, socket, head, (client) => {
         networks.set(client, network);

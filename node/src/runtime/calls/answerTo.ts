@@ -5,20 +5,23 @@ import type { ClientRequest, IncomingMessage } from "node:http";
  * Settles for every request that ends. A response that changes protocols (101) can end a request of Node.js without a
  * response, an error or a timeout, so waiting only for those may never end.
  */
-export function answerTo(request: ClientRequest): Promise<IncomingMessage> {
+export function waitForResponse(request: ClientRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     request.once("response", resolve);
     request.on("error", reject);
     // This is always the last event. If the promise has settled, it has no effect.
-    request.once("close", () => reject(new Error("it ended without an HTTP answer")));
+    request.once("close", () => reject(new Error("it ended without an HTTP response")));
   });
 }
 
 /** @throws Error when the body is larger, or the connection ends too early */
-export async function bodyOf(answer: IncomingMessage, bytesMax: number): Promise<Buffer> {
+export async function readResponseBody(
+  response: IncomingMessage,
+  bytesMax: number,
+): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const chunk of answer as AsyncIterable<Buffer>) {
+  for await (const chunk of response as AsyncIterable<Buffer>) {
     bytes += chunk.length;
     if (bytes > bytesMax) throw new Error(`more than ${bytesMax} bytes`);
     chunks.push(chunk);

@@ -5,30 +5,31 @@ import {
   decodeOpenWrites,
   isSealed,
   type OpenWrite,
+  readSealedValues,
   type SpaceName,
-  sealedIn,
 } from "../../store/writes.ts";
 import type { MayRead } from "../service.ts";
 
 /** Longer values are shown by their length, as a page of the log holds a thousand entries. */
-const shownMax = 256;
+const valueBytesMax = 256;
 
 /** @param payload the whole payload, or only its open part; then values are missing */
 export function describePayload(payload: Uint8Array, mayRead: MayRead): unknown {
   const writes = decodeOpenWrites(payload);
   // Entries of version 0.1 contain the request instead of the writes.
   if (writes === null) return { request: Buffer.from(payload).toString("latin1") };
-  const values = sealedIn(payload).values();
+  const values = readSealedValues(payload).values();
   const described: object[] = [];
   let author = {};
   for (const write of writes) {
     const { value } = (isSealed(write) && values.next().value) || {};
     if (write.kind === "author") {
       if (value !== undefined && mayKnowAuthor(writes, mayRead))
-        author = { author: readable(value) };
+        author = { author: formatBytes(value) };
     } else {
-      const shown = write.kind === "put" && mayRead(write.key) ? shownOf(write.space, value) : {};
-      described.push({ ...describeWrite(write, mayRead), ...shown });
+      const valueFields =
+        write.kind === "put" && mayRead(write.key) ? describeValue(write.space, value) : {};
+      described.push({ ...describeWrite(write, mayRead), ...valueFields });
     }
   }
   return { writes: described, ...author };
@@ -50,13 +51,13 @@ function describeWrite(write: Exclude<OpenWrite, { kind: "author" }>, mayRead: M
   switch (write.kind) {
     case "put": {
       const { key, space } = write;
-      const lease = write.lease === "" || !mayRead(key, space) ? {} : { lease: hexOf(write.lease) };
-      return { put: nameOf(key, space, mayRead), ...placeOf(space), ...lease };
+      const lease = write.lease === "" || !mayRead(key, space) ? {} : { lease: toHex(write.lease) };
+      return { put: formatKey(key, space, mayRead), ...describeSpace(space), ...lease };
     }
     case "delete": {
       const { from, space } = write;
-      const to = write.to === null ? null : nameOf(write.to, space, mayRead);
-      return { delete: nameOf(from, space, mayRead), to, ...placeOf(space) };
+      const to = write.to === null ? null : formatKey(write.to, space, mayRead);
+      return { delete: formatKey(from, space, mayRead), to, ...describeSpace(space) };
     }
     case "compact":
       return { compact: write.revision };
@@ -66,29 +67,31 @@ function describeWrite(write: Exclude<OpenWrite, { kind: "author" }>, mayRead: M
 }
 
 /** The names of the cluster's own keys reveal leases, users and idempotency keys, so they are shortened. */
-function nameOf(key: Bytes, space: SpaceName, mayRead: MayRead): string {
-  if (space === "data" || mayRead(key, space)) return readable(key);
+function formatKey(key: Bytes, space: SpaceName, mayRead: MayRead): string {
+  if (space === "data" || mayRead(key, space)) return formatBytes(key);
   return `${key.slice(0, key.indexOf("/") + 1)}…`;
 }
 
 /** Most keys are the clients', so their space is left out. */
-function placeOf(space: SpaceName): object {
+function describeSpace(space: SpaceName): object {
   return space === "data" ? {} : { space };
 }
 
-/** The cluster's own values include answers to clients, which nobody else may see. */
-function shownOf(space: SpaceName, value: Bytes | undefined): object {
+/** The cluster's own values include responses to clients, which nobody else may see. */
+function describeValue(space: SpaceName, value: Bytes | undefined): object {
   if (value === undefined || space === "system") return {};
-  return value.length > shownMax ? { valueBytes: value.length } : { value: readable(value) };
+  return value.length > valueBytesMax
+    ? { valueBytes: value.length }
+    : { value: formatBytes(value) };
 }
 
 /** As text if the bytes are valid UTF-8, and otherwise as hex. */
-function readable(bytes: Bytes): string {
+function formatBytes(bytes: Bytes): string {
   const buffer = Buffer.from(bytes, "latin1");
   const text = buffer.toString("utf8");
-  return Buffer.from(text).equals(buffer) ? text : `0x${hexOf(bytes)}`;
+  return Buffer.from(text).equals(buffer) ? text : `0x${toHex(bytes)}`;
 }
 
-function hexOf(bytes: Bytes): string {
+function toHex(bytes: Bytes): string {
   return Buffer.from(bytes, "latin1").toString("hex");
 }

@@ -1,34 +1,34 @@
-/** Calls that this node has passed on to the leader, and that wait for its answer. */
+/** Calls that this node has forwarded to the leader, and that wait for its response. */
 import type { BootKey } from "../../consensus/state/ids.ts";
-import { type Call, endReplaced } from "./calls.ts";
-import type { Serving } from "./leading.ts";
+import { type Call, rejectCallsToReplacedLeader } from "./calls.ts";
+import type { ServingLeader } from "./leading.ts";
 
-export type Forwarded = {
+export type ForwardedCalls = {
   /**
-   * Settles like `answer`, which was requested from that leader.
+   * Settles like `response`, which was requested from that leader.
    *
-   * @throws CallError leader.lost, when another boot becomes leader meanwhile
+   * Rejects with CallError leader.lost when another boot becomes leader meanwhile.
    */
-  until<T>(leader: BootKey, answer: Promise<T>): Promise<T>;
+  until<T>(leader: BootKey, response: Promise<T>): Promise<T>;
   /** Ends calls that wait for a replaced leader. */
-  sweep(serving: Serving | null): void;
+  sweep(serving: ServingLeader | null): void;
 };
 
-export function createForwarded(nowMs: () => number): Forwarded {
-  let last = 0;
+export function createForwardedCalls(nowMs: () => number): ForwardedCalls {
+  let lastId = 0;
   const waiting = new Map<number, Call<never> & { readonly leader: BootKey }>();
   return {
-    until(leader, answer) {
-      last += 1;
-      const number = last;
+    until(leader, response) {
+      lastId += 1;
+      const id = lastId;
       return new Promise((resolve, reject) => {
-        waiting.set(number, { leader, sinceMs: nowMs(), resolve, reject });
-        answer.then(resolve, reject).finally(() => waiting.delete(number));
+        waiting.set(id, { leader, sinceMs: nowMs(), resolve, reject });
+        response.then(resolve, reject).finally(() => waiting.delete(id));
       });
     },
     sweep(serving) {
       if (serving === null) return;
-      endReplaced(waiting, nowMs(), ({ leader }) => leader !== serving.bootKey);
+      rejectCallsToReplacedLeader(waiting, nowMs(), ({ leader }) => leader !== serving.bootKey);
     },
   };
 }

@@ -1,7 +1,7 @@
 /**
  * A follower sends the keep-alives of one turn of the event loop to the leader in one request.
  *
- * The request names a service. A leader of an earlier release answers that it has no such service, and then gets each
+ * The request names a service. A leader of an earlier release responds that it has no such service, and then gets each
  * keep-alive as a command.
  */
 import { z } from "zod";
@@ -9,7 +9,7 @@ import { term } from "../../consensus/state/ids.ts";
 import type { Request } from "../../stateMachine/request.ts";
 import { batched } from "../lib/batched.ts";
 import type { PeerRequest, PeerResponse } from "../ports.ts";
-import type { Placed } from "../service.ts";
+import type { CommandResult } from "../service.ts";
 import { CallError } from "./calls.ts";
 
 export const keepAliveService = "dstack-cluster-keep-alives";
@@ -24,18 +24,18 @@ const resultsSchema = z.array(
 
 export type KeepAliveForwarderOptions = {
   /** Sends a request to the leader. @throws CallError */
-  readonly askLeader: (request: PeerRequest) => Promise<PeerResponse>;
-  readonly forwardAlone: (request: Request) => Promise<Placed>;
+  readonly sendToLeader: (request: PeerRequest) => Promise<PeerResponse>;
+  readonly forwardAlone: (request: Request) => Promise<CommandResult>;
   /** The error for a response without results. */
   readonly toError: (response: PeerResponse) => Error;
 };
 
 export function createKeepAliveForwarder({
-  askLeader,
+  sendToLeader: askLeader,
   forwardAlone,
   toError,
-}: KeepAliveForwarderOptions): (request: Request) => Promise<Placed> {
-  return batched<Request, Placed>(batchMax, async (requests) => {
+}: KeepAliveForwarderOptions): (request: Request) => Promise<CommandResult> {
+  return batched<Request, CommandResult>(batchMax, async (requests) => {
     const payload = encodeJson(requests.map(({ command }) => command));
     const response = await askLeader({ kind: "service", service: keepAliveService, payload });
     if (response.kind === "service") return resultsSchema.parse(decodeJson(response.answer));
@@ -46,9 +46,9 @@ export function createKeepAliveForwarder({
 }
 
 /** Runs at the leader. If one keep-alive fails, the follower gets its fault for all: they can be repeated. */
-export async function answerKeepAlives(
+export async function handleKeepAlives(
   payload: Uint8Array,
-  execute: (request: Request) => Promise<Placed>,
+  execute: (request: Request) => Promise<CommandResult>,
 ): Promise<PeerResponse> {
   // Anyone who knows a lease may renew it, so the caller does not matter.
   const renewals = commandsSchema

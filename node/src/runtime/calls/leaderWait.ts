@@ -59,7 +59,7 @@ export function createLeaderWait(options: LeaderWaitOptions): WaitForLeader {
   }
 
   /** Resolves when a leader can be reached, or the signal has aborted. */
-  function nextChance(signal: CallSignal): Promise<void> {
+  function waitForNextAttempt(signal: CallSignal): Promise<void> {
     if (waiting.size === 0) setTimeout(wakeCalls, checkEveryMs);
     return new Promise((resolve) => waiting.set(resolve, signal));
   }
@@ -76,19 +76,21 @@ export function createLeaderWait(options: LeaderWaitOptions): WaitForLeader {
       },
     };
     let error = firstError;
-    let lost: unknown = null;
+    let leaderLostError: unknown = null;
     while (hasFault(error, retriedFaults[kind])) {
-      if (hasFault(error, ["leader.lost"])) lost = error;
-      await nextChance(signal);
+      if (hasFault(error, ["leader.lost"])) leaderLostError = error;
+      await waitForNextAttempt(signal);
       if (signal.aborted) break;
       options.onRetry();
       try {
-        return await withTimeout(attempt(signal), remainingMs(), () => timedOut(kind, callMsMax));
+        return await withTimeout(attempt(signal), remainingMs(), () =>
+          timeoutError(kind, callMsMax),
+        );
       } catch (next) {
         error = next;
       }
     }
-    throw lost !== null && hasFault(error, notAttempted) ? lost : error;
+    throw leaderLostError !== null && hasFault(error, notAttempted) ? leaderLostError : error;
   }
 
   return (call) => {
@@ -112,7 +114,7 @@ function withTimeout<Result>(
   });
 }
 
-function timedOut(kind: WaitingCall<unknown>["kind"], waitedMs: number): CallError {
+function timeoutError(kind: WaitingCall<unknown>["kind"], waitedMs: number): CallError {
   return kind === "read"
     ? new CallError({ code: "read.timeout", waitedMs }, "the read was not confirmed in time")
     : new CallError({ code: "commit.timeout", waitedMs }, "not committed in time");

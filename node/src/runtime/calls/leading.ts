@@ -26,7 +26,7 @@ export function hasAppliedTermStart({ leadership }: Replica, appliedIndex: numbe
 }
 
 /** The member that receives calls; null while no serving leader is known. */
-export function servingLeader(replica: Replica | null): MemberId | null {
+export function servingLeaderId(replica: Replica | null): MemberId | null {
   if (replica === null) return null;
   if (leads(replica)) return replica.setup.self.member;
   const { following, view, promised, setup } = replica;
@@ -44,21 +44,21 @@ export function servingLeader(replica: Replica | null): MemberId | null {
  */
 export function reachableLeader(replica: Replica): Boot | null {
   const { following, peers, nowMs, setup } = replica;
-  if (following === null || servingLeader(replica) !== following.leader.member) return null;
+  if (following === null || servingLeaderId(replica) !== following.leader.member) return null;
   const isConnected = peers.get(following.leader.bootKey)?.connected === true;
   const isSilent = nowMs - following.heardMs > setup.suspectAfterMs / 2;
   return isConnected && !isSilent ? following.leader : null;
 }
 
-export type Serving = Boot & {
+export type ServingLeader = Boot & {
   readonly term: Term;
   readonly mandate: Mandate;
   readonly isSelf: boolean;
 };
 
 /** The boot that receives calls, with its term and mandate; null while no serving leader is known. */
-export function serving(replica: Replica): Serving | null {
-  if (servingLeader(replica) === null) return null;
+export function findServingLeader(replica: Replica): ServingLeader | null {
+  if (servingLeaderId(replica) === null) return null;
   const { leadership, following, setup } = replica;
   if (leadership !== null && leads(replica)) {
     return { ...setup.self, term: leadership.term, mandate: leadership.mandate, isSelf: true };
@@ -72,16 +72,17 @@ export function serving(replica: Replica): Serving | null {
 export function hasConfirmedLeader(replica: Replica): boolean {
   const { leadership, following, awakeMs, setup } = replica;
   const confirmedMs = leads(replica) ? leadership?.quorumAwakeMs : following?.heardAwakeMs;
-  if (confirmedMs === undefined || servingLeader(replica) === null) return false;
+  if (confirmedMs === undefined || servingLeaderId(replica) === null) return false;
   return awakeMs - confirmedMs <= setup.suspectAfterMs;
 }
 
 /**
  * True if this replica is not waiting for a decision of the contract, such as a leader, a mandate or its own return.
  */
-export function isCalm(replica: Replica): boolean {
+export function isStable(replica: Replica): boolean {
   const { view, status, suspicion, leadership, awakeMs, setup } = replica;
-  const isSettled = view?.confirmed === true && serving(replica)?.mandate === view.mandate;
+  const isSettled =
+    view?.confirmed === true && findServingLeader(replica)?.mandate === view.mandate;
   const isHeard = leadership === null || awakeMs - leadership.quorumAwakeMs <= setup.suspectAfterMs;
   // A member that alone cannot reach the leader's endpoint may vote for days, and nothing follows from that.
   const isAlone = suspicion.cause === "endpoint-unreachable" && suspicion.quorumMs === null;

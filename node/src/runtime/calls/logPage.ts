@@ -8,9 +8,16 @@ import type { LogPage, LogRecord, MayRead } from "../service.ts";
 import { describePayload } from "./describe.ts";
 
 /** A part of the log: at most `limit` entries from index `from` on. */
-export type Wanted = { readonly from: number; readonly limit: number; readonly mayRead: MayRead };
+export type LogPageRequest = {
+  readonly from: number;
+  readonly limit: number;
+  readonly mayRead: MayRead;
+};
 
-export function pageOf({ log, commitIndex }: Replica, { from, limit, mayRead }: Wanted): LogPage {
+export function readLogPage(
+  { log, commitIndex }: Replica,
+  { from, limit, mayRead }: LogPageRequest,
+): LogPage {
   const firstIndex = log.before.index + 1;
   const entries: Entry[] = [];
   for (let index = Math.max(from, firstIndex); index <= commitIndex; index += 1) {
@@ -18,20 +25,28 @@ export function pageOf({ log, commitIndex }: Replica, { from, limit, mayRead }: 
     if (entry === undefined || entries.length >= limit) break;
     entries.push(entry);
   }
-  return { entries: recordsOf(entries, mayRead), firstIndex, lastIndex: commitIndex };
+  return { entries: toLogRecords(entries, mayRead), firstIndex, lastIndex: commitIndex };
 }
 
-function* recordsOf(entries: readonly Entry[], mayRead: MayRead): Generator<LogRecord, void> {
-  for (const entry of entries) yield recordOf(entry, mayRead);
+function* toLogRecords(entries: readonly Entry[], mayRead: MayRead): Generator<LogRecord, void> {
+  for (const entry of entries) yield toLogRecord(entry, mayRead);
 }
 
-function recordOf(entry: Entry, mayRead: MayRead): LogRecord {
+function toLogRecord(entry: Entry, mayRead: MayRead): LogRecord {
   const { index, term, timeMs: time, body, hash: entryHash } = entry;
-  const content = contentOf(body, mayRead);
-  return { index, term, time, kind: body.kind, content, ...counterIn(content), hash: entryHash };
+  const content = describeEntryBody(body, mayRead);
+  return {
+    index,
+    term,
+    time,
+    kind: body.kind,
+    content,
+    ...findCounterResult(content),
+    hash: entryHash,
+  };
 }
 
-function counterIn(content: unknown): Pick<LogRecord, "application" | "result"> {
+function findCounterResult(content: unknown): Pick<LogRecord, "application" | "result"> {
   const { writes = [] } = (content ?? {}) as {
     readonly writes?: readonly { readonly put?: string; readonly value?: string }[];
   };
@@ -40,7 +55,7 @@ function counterIn(content: unknown): Pick<LogRecord, "application" | "result"> 
 }
 
 /** The public content of an entry as JSON; null for a mark. */
-export function contentOf(body: Entry["body"], mayRead: MayRead): unknown {
+export function describeEntryBody(body: Entry["body"], mayRead: MayRead): unknown {
   switch (body.kind) {
     case "command":
       return describePayload(body.payload, mayRead);

@@ -24,7 +24,7 @@ export function trackStateAge({ replica, nowMs, catchUp }: StateAgeOptions): Sta
   let confirmedMs = nowMs();
   let probedMs = Number.NEGATIVE_INFINITY;
   /** While clients ask for the age, it is kept lower. */
-  let isAsked = false;
+  let isRequested = false;
 
   function confirm(sinceMs: number): void {
     confirmedMs = Math.max(confirmedMs, sinceMs);
@@ -32,18 +32,18 @@ export function trackStateAge({ replica, nowMs, catchUp }: StateAgeOptions): Sta
 
   return {
     ageMs() {
-      isAsked = true;
+      isRequested = true;
       return Math.round(nowMs() - confirmedMs);
     },
     confirm,
     sweep() {
       const [current, sinceMs] = [replica(), nowMs()];
       const { heartbeatMs, suspectAfterMs } = current.setup;
-      const everyMs = isAsked ? heartbeatMs : suspectAfterMs;
+      const everyMs = isRequested ? heartbeatMs : suspectAfterMs;
       if (sinceMs - Math.max(confirmedMs, probedMs) < everyMs) return;
       if (current.status !== "normal" || !hasConfirmedLeader(current)) return;
       probedMs = sinceMs;
-      isAsked = false;
+      isRequested = false;
       // After a failure the age keeps growing, which is all that clients need to know.
       catchUp().then(
         () => confirm(sinceMs),
@@ -53,15 +53,18 @@ export function trackStateAge({ replica, nowMs, catchUp }: StateAgeOptions): Sta
   };
 }
 
-type Parts = Pick<Member, "runner" | "calls" | "peers">;
+type ProbeDependencies = Pick<Member, "runner" | "calls" | "peers">;
 
-/** A member's own linearizable read. It does not wait for a leader. @throws by its promise, if it fails */
-export async function probeLeader(parts: Parts, msMax: number): Promise<void> {
-  const { index } = await fetchReadIndex(parts, msMax);
-  await parts.calls.applied(index);
+/** A member's own linearizable read. It does not wait for a leader, and rejects if the read fails. */
+export async function probeLeader(member: ProbeDependencies, msMax: number): Promise<void> {
+  const { index } = await fetchReadIndex(member, msMax);
+  await member.calls.applied(index);
 }
 
-async function fetchReadIndex({ runner, calls, peers }: Parts, msMax: number): Promise<ReadIndex> {
+async function fetchReadIndex(
+  { runner, calls, peers }: ProbeDependencies,
+  msMax: number,
+): Promise<ReadIndex> {
   if (leads(runner.replica())) return calls.read(runner.read);
   const leader = reachableLeader(runner.replica());
   const response = leader && (await peers()?.request(leader, { kind: "read-index" }, msMax));

@@ -1,8 +1,9 @@
 /**
  * Collects evidence for the cluster time from the other members and the chain, and logs a wall clock that is wrong.
  *
- * Members ask each other with a service message. Earlier releases answer that they have no such service, and so do not
- * count. The chain is asked only while the time is in doubt: otherwise the regular reads of the contract are enough.
+ * Members query each other with a service message. Earlier releases respond that they have no such service, and so do
+ * not count. The chain is queried only while the time is in doubt: otherwise the regular reads of the contract are
+ * enough.
  */
 import { z } from "zod";
 import { validBoot } from "../../consensus/state/membership.ts";
@@ -12,23 +13,23 @@ import type { ClusterClock } from "./clusterClock.ts";
 
 export type ClockMonitorOptions = {
   readonly clock: ClusterClock;
-  /** Resolves with one answer for each other member; null for a member that did not answer. It never rejects. */
-  readonly askMembers: () => Promise<readonly (Uint8Array | null)[]>;
+  /** Resolves with one response for each other member; null for a member that did not respond. It never rejects. */
+  readonly fetchMemberTimes: () => Promise<readonly (Uint8Array | null)[]>;
   readonly rpc: (method: string, params: readonly unknown[]) => Promise<unknown>;
   readonly log: Pick<Log, "info" | "warn">;
 };
 
-/** The node answers messages for this name itself. */
+/** The node handles messages for this name itself. */
 export const clockService = "dstack-cluster-clock";
 export const checkEveryMs = 1_000;
-/** Rounds between two questions to the members, while the time is not in doubt. */
+/** Rounds between two queries of the members, while the time is not in doubt. */
 const membersEveryRounds = 15;
-/** Rounds between two questions to the chain. */
+/** Rounds between two queries of the chain. */
 const chainEveryRounds = 15;
 /** After a start, the members or a new block usually confirm the time within so many rounds. */
 const firstChainRound = 5;
-/** An answer is as old as its way back, and waits for the slowest member. */
-const answerMsMax = 2_000;
+/** Bounds the age of a response, which includes its transit time and the wait for the slowest member. */
+const responseMsMax = 2_000;
 
 const pendingBlock = z.object({ timestamp: z.string().regex(/^0x[0-9a-f]{1,10}$/i) });
 
@@ -42,15 +43,17 @@ export function createClockMonitor(options: ClockMonitorOptions): () => Promise<
 
   async function checkMembers(): Promise<void> {
     membersRound = round + membersEveryRounds;
-    noteAnswers(clock, await options.askMembers());
+    recordMemberTimes(clock, await options.fetchMemberTimes());
   }
 
   async function checkChain(): Promise<void> {
     chainRound = round + chainEveryRounds;
     // The reads of the contract report a chain that is unreachable.
-    const answer = await options.rpc("eth_getBlockByNumber", ["pending", false]).catch(() => null);
-    const block = pendingBlock.safeParse(answer);
-    if (block.success) clock.notePendingBlock(Number(block.data.timestamp) * 1_000);
+    const response = await options
+      .rpc("eth_getBlockByNumber", ["pending", false])
+      .catch(() => null);
+    const block = pendingBlock.safeParse(response);
+    if (block.success) clock.recordPendingBlock(Number(block.data.timestamp) * 1_000);
   }
 
   function logChange(): void {
@@ -82,15 +85,15 @@ export async function confirmTime(
   member: Pick<Member, "clock" | "runner" | "peers">,
 ): Promise<void> {
   if (member.clock.confirmedMs() === null)
-    noteAnswers(member.clock, await askMembersForTime(member));
+    recordMemberTimes(member.clock, await fetchMemberTimes(member));
 }
 
-function noteAnswers(clock: ClusterClock, answers: readonly (Uint8Array | null)[]): void {
-  clock.noteMembers(answers.flatMap(decodeTime), answers.length);
+function recordMemberTimes(clock: ClusterClock, responses: readonly (Uint8Array | null)[]): void {
+  clock.recordMemberTimes(responses.flatMap(decodeTime), responses.length);
 }
 
 /** Asks every other member for its cluster time. */
-export function askMembersForTime(
+export function fetchMemberTimes(
   member: Pick<Member, "runner" | "peers">,
 ): Promise<readonly (Uint8Array | null)[]> {
   const { membership, view, setup } = member.runner.replica();
@@ -101,18 +104,18 @@ export function askMembersForTime(
   return Promise.all(
     others.map(async ({ id, bootKey: registered }) => {
       const boot = { member: id, bootKey: validBoot(membership, view.roster, id) ?? registered };
-      const response = await peers.request(boot, request, answerMsMax).catch(() => null);
+      const response = await peers.request(boot, request, responseMsMax).catch(() => null);
       return response?.kind === "service" ? response.answer : null;
     }),
   );
 }
 
-/** The answer to another member: decimal milliseconds, or nothing while the time here is not confirmed. */
+/** The response to another member: decimal milliseconds, or nothing while the time here is not confirmed. */
 export function encodeTime(clock: Pick<ClusterClock, "confirmedMs">): Uint8Array {
   return Buffer.from(String(clock.confirmedMs() ?? ""));
 }
 
-function decodeTime(answer: Uint8Array | null): readonly number[] {
-  const text = answer === null ? "" : Buffer.from(answer).toString("latin1");
+function decodeTime(response: Uint8Array | null): readonly number[] {
+  const text = response === null ? "" : Buffer.from(response).toString("latin1");
   return /^\d{1,14}$/.test(text) ? [Number(text)] : [];
 }

@@ -23,11 +23,14 @@ export type ClusterClock = {
   /** Whether the wall clock is far from the cluster time, or the chain and the members have not been heard yet. */
   needsEvidence(): boolean;
   /** Call this after every read of the contract, with the newest block. */
-  noteBlock(block: Pick<Block, "number" | "timestampMs">): void;
+  recordBlock(block: Pick<Block, "number" | "timestampMs">): void;
   /** The timestamp that one endpoint would give to the next block. */
-  notePendingBlock(timestampMs: number): void;
-  /** @param timesMs what `confirmedMs` returns at other members @param asked how many other members there are */
-  noteMembers(timesMs: readonly number[], asked: number): void;
+  recordPendingBlock(timestampMs: number): void;
+  /**
+   * @param timesMs what `confirmedMs` returns at other members
+   * @param memberCount how many other members there are
+   */
+  recordMemberTimes(timesMs: readonly number[], memberCount: number): void;
   status(): ClockStatus;
 };
 
@@ -72,7 +75,7 @@ type State = {
   isReachedByChain: boolean;
   chain: ChainReading | null;
   lastRead: { readonly number: bigint; readonly atMs: number } | null;
-  members: { readonly offsetsMs: readonly number[]; readonly asked: number };
+  members: { readonly offsetsMs: readonly number[]; readonly memberCount: number };
 };
 
 export function createClusterClock(machine: MachineClocks): ClusterClock {
@@ -93,17 +96,17 @@ export function createClusterClock(machine: MachineClocks): ClusterClock {
       update();
       return !hasEvidence() || !isNear(state.wallOffsetMs - state.offsetMs);
     },
-    noteBlock(block) {
+    recordBlock(block) {
       update();
       noteBlock(state, block);
     },
-    notePendingBlock(timestampMs) {
+    recordPendingBlock(timestampMs) {
       update();
       notePendingBlock(state, timestampMs);
     },
-    noteMembers(timesMs, asked) {
+    recordMemberTimes(timesMs, memberCount) {
       update();
-      state.members = { offsetsMs: timesMs.map((timeMs) => timeMs - state.atMs), asked };
+      state.members = { offsetsMs: timesMs.map((timeMs) => timeMs - state.atMs), memberCount };
       weighEvidence(state);
     },
     status: () => describeClock(state, nowMs()),
@@ -121,7 +124,7 @@ function initialState({ wallMs, monotonicMs }: MachineClocks): State {
     isReachedByChain: false,
     chain: null,
     lastRead: null,
-    members: { offsetsMs: [], asked: 0 },
+    members: { offsetsMs: [], memberCount: 0 },
   };
 }
 
@@ -155,14 +158,14 @@ function noteBlock(state: State, block: Pick<Block, "number" | "timestampMs">): 
 /** Some endpoints return the newest block instead, however old. So a pending block never sets the time by itself. */
 function notePendingBlock(state: State, timestampMs: number): void {
   const reading = { offsetMs: timestampMs - state.atMs, slackMs: 0, atMs: state.atMs };
-  const isStale = aheadOf(reading, state.offsetMs) > toleranceMs;
-  if (isStale && !isNear(aheadOf(reading, state.wallOffsetMs))) return;
+  const isStale = msAheadOfChain(reading, state.offsetMs) > toleranceMs;
+  if (isStale && !isNear(msAheadOfChain(reading, state.wallOffsetMs))) return;
   state.chain = reading;
   weighEvidence(state);
 }
 
 /** How far a clock with this offset is certainly ahead of the chain; negative if it is behind. */
-function aheadOf(chain: ChainReading, offsetMs: number): number {
+function msAheadOfChain(chain: ChainReading, offsetMs: number): number {
   const aheadMs = offsetMs - chain.offsetMs;
   return aheadMs < 0 ? aheadMs : Math.max(0, aheadMs - chain.slackMs);
 }
@@ -174,7 +177,7 @@ function weighEvidence(state: State): void {
     state.offsetMs = confirmedMs;
     state.isConfirmed = true;
   }
-  if (state.chain !== null && aheadOf(state.chain, state.offsetMs) <= toleranceMs) {
+  if (state.chain !== null && msAheadOfChain(state.chain, state.offsetMs) <= toleranceMs) {
     state.isReachedByChain = true;
   }
 }
@@ -183,8 +186,8 @@ function weighEvidence(state: State): void {
 function isWallClockRight({ offsetMs, wallOffsetMs, chain, members }: State): boolean {
   if (isNear(wallOffsetMs - offsetMs)) return false;
   if (chain !== null) {
-    const wallAheadMs = aheadOf(chain, wallOffsetMs);
-    const clusterAheadMs = aheadOf(chain, offsetMs);
+    const wallAheadMs = msAheadOfChain(chain, wallOffsetMs);
+    const clusterAheadMs = msAheadOfChain(chain, offsetMs);
     // A chain for development may have been moved into the future.
     const isReached = wallOffsetMs > offsetMs && wallAheadMs < 0;
     const isCloser = Math.abs(wallAheadMs) < Math.abs(clusterAheadMs);
@@ -192,15 +195,15 @@ function isWallClockRight({ offsetMs, wallOffsetMs, chain, members }: State): bo
     if (isNear(clusterAheadMs)) return false;
   }
   const agreeing = members.offsetsMs.filter((other) => isNear(wallOffsetMs - other));
-  return agreeing.length > members.asked / 2;
+  return agreeing.length > members.memberCount / 2;
 }
 
 /** For a member that has just started. @returns null while no source has been heard that can confirm or correct it */
 function findConfirmedOffset({ offsetMs, chain, members }: State): number | null {
-  if (chain !== null && isNear(aheadOf(chain, offsetMs))) return offsetMs;
+  if (chain !== null && isNear(msAheadOfChain(chain, offsetMs))) return offsetMs;
   const othersMs = median(members.offsetsMs, offsetMs);
   if (othersMs !== null) return isNear(offsetMs - othersMs) ? offsetMs : othersMs;
-  return chain !== null && aheadOf(chain, offsetMs) > 0 ? chain.offsetMs : null;
+  return chain !== null && msAheadOfChain(chain, offsetMs) > 0 ? chain.offsetMs : null;
 }
 
 /** @param own decides between the two middle values of an even number: the closer one is returned */
@@ -223,7 +226,7 @@ function describeClock(state: State, nowMs: number): ClockStatus {
   const othersMs = median(members.offsetsMs, wallOffsetMs);
   const aheadMs = {
     cluster: Math.round(wallOffsetMs - offsetMs),
-    chain: chain === null ? null : Math.round(aheadOf(chain, wallOffsetMs)),
+    chain: chain === null ? null : Math.round(msAheadOfChain(chain, wallOffsetMs)),
     members: othersMs === null ? null : Math.round(wallOffsetMs - othersMs),
   };
   const differences = (["cluster", "chain", "members"] as const).flatMap((source) => {

@@ -10,7 +10,7 @@ import type { Input } from "../../consensus/input.ts";
 import type { ContractView } from "../../consensus/state/contractView.ts";
 import type { MemberId } from "../../consensus/state/ids.ts";
 import { isQuorumOfEach } from "../../consensus/state/quorum.ts";
-import { memberOf } from "../../consensus/state/roster.ts";
+import { findMember } from "../../consensus/state/roster.ts";
 import { ClusterError } from "../../errors.ts";
 import type {
   Chain,
@@ -20,7 +20,7 @@ import type {
   RecoverCheckpointSigner,
   SignVote,
 } from "../ports.ts";
-import { slotOf, statementOf } from "./statements.ts";
+import { requireSlot, toVoteStatement } from "./statements.ts";
 
 export type ContractRequest = Extract<
   Effect,
@@ -57,41 +57,44 @@ export type ContractRequester = {
 };
 
 export function createContractRequester(options: ContractRequesterOptions): ContractRequester {
-  const underWay = new Set<Promise<void>>();
+  const inFlight = new Set<Promise<void>>();
   return {
     carryOut(request, view) {
-      const work = perform(options, request, view).finally(() => underWay.delete(work));
-      underWay.add(work);
+      const work = sendAndLog(options, request, view).finally(() => inFlight.delete(work));
+      inFlight.add(work);
     },
     async idle() {
-      await Promise.all(underWay);
+      await Promise.all(inFlight);
     },
   };
 }
 
-async function perform(
+async function sendAndLog(
   options: ContractRequesterOptions,
   request: ContractRequest,
   view: ContractView,
 ): Promise<void> {
   const { log, count, refreshView } = options;
-  const about = { request: request.kind, mandate: request.mandate };
+  const logFields = { request: request.kind, mandate: request.mandate };
   try {
     const sent = await send(options, request, view);
     if (!sent) return;
     count("contract_requests_total", { kind: request.kind, outcome: "mined" });
-    log.info(about, `the chain accepted ${describeRequest(request)}`);
+    log.info(logFields, `the chain accepted ${describeRequest(request)}`);
     refreshView();
   } catch (error) {
     const fault = error instanceof ClusterError ? error.fault : { reason: String(error) };
     const outcome = isOvertaken(fault) ? "overtaken" : "failed";
     count("contract_requests_total", { kind: request.kind, outcome });
-    const what = describeRequest(request);
+    const description = describeRequest(request);
     // This is normal in an election: several members hold the votes, and the first transaction decides it.
     if (outcome === "overtaken")
-      log.debug({ ...about, fault }, `the chain no longer needs ${what}`);
+      log.debug({ ...logFields, fault }, `the chain no longer needs ${description}`);
     else
-      log.warn({ ...about, fault }, `sending ${what} failed, and is repeated while it is needed`);
+      log.warn(
+        { ...logFields, fault },
+        `sending ${description} failed, and is repeated while it is needed`,
+      );
     refreshView();
   }
 }
@@ -137,31 +140,31 @@ async function send(
     case "sign-vote": {
       const { successor, deadline } = request;
       const unsigned = { kind: "no-confidence", mandate, successor, deadline } as const;
-      const signature = await signVote(statementOf(unsigned, view));
+      const signature = await signVote(toVoteStatement(unsigned, view));
       input({ kind: "vote-signed", vote: { ...unsigned, signature } });
       return false;
     }
     case "sign-removal": {
       const { member, deadline } = request;
       const unsigned = { kind: "removal", mandate, member, deadline } as const;
-      const signature = await signVote(statementOf(unsigned, view));
+      const signature = await signVote(toVoteStatement(unsigned, view));
       input({ kind: "removal-signed", removal: { ...unsigned, signature } });
       return false;
     }
     case "submit-no-confidence": {
       const { successor, deadline } = request;
-      const signatures = bySlot(view, request.signatures);
-      const statement = { mandate, successorSlot: slotOf(view, successor), deadline };
+      const signatures = toSlotSignatures(view, request.signatures);
+      const statement = { mandate, successorSlot: requireSlot(view, successor), deadline };
       await chain.submitNoConfidence({ ...statement, signatures });
       return true;
     }
     case "cast-vote": {
       const { successor, noConfidence } = request;
-      await chain.castVote({ mandate, successorSlot: slotOf(view, successor), noConfidence });
+      await chain.castVote({ mandate, successorSlot: requireSlot(view, successor), noConfidence });
       return true;
     }
     case "hand-over":
-      await chain.handOver({ mandate, successorSlot: slotOf(view, request.successor) });
+      await chain.handOver({ mandate, successorSlot: requireSlot(view, request.successor) });
       return true;
     case "cold-start": {
       const { bootKeys, former } = request;
@@ -170,27 +173,27 @@ async function send(
     }
     case "admit": {
       const { member, bootKey } = request;
-      await chain.admit({ mandate, slot: pendingSlotOf(view, member), bootKey });
+      await chain.admit({ mandate, slot: findPendingSlot(view, member), bootKey });
       return true;
     }
     case "remove": {
       const { member } = request;
-      const isMember = memberOf(view.roster, member) !== undefined;
-      const slot = isMember ? slotOf(view, member) : pendingSlotOf(view, member);
+      const isMember = findMember(view.roster, member) !== undefined;
+      const slot = isMember ? requireSlot(view, member) : findPendingSlot(view, member);
       await chain.remove({ mandate, slot });
       return true;
     }
     case "submit-removal": {
       const { member, deadline } = request;
-      const signatures = bySlot(view, request.signatures);
-      await chain.submitRemoval({ mandate, slot: slotOf(view, member), deadline, signatures });
+      const signatures = toSlotSignatures(view, request.signatures);
+      await chain.submitRemoval({ mandate, slot: requireSlot(view, member), deadline, signatures });
       return true;
     }
     case "anchor":
-      await chain.anchor(await certificateOf(request, view, recoverCheckpointSigner));
+      await chain.anchor(await buildCertificate(request, view, recoverCheckpointSigner));
       return true;
     case "report-equivocation":
-      await chain.reportEquivocation(await evidenceOf(request, recoverCheckpointSigner));
+      await chain.reportEquivocation(await verifyEvidence(request, recoverCheckpointSigner));
       return true;
     default:
       return request satisfies never;
@@ -198,7 +201,7 @@ async function send(
 }
 
 /** Keeps only signatures that the contract will count: a single wrong one would make it refuse all of them. */
-async function certificateOf(
+async function buildCertificate(
   { checkpoint, signatures }: AnchorCertificate,
   view: ContractView,
   recoverCheckpointSigner: RecoverCheckpointSigner,
@@ -206,7 +209,7 @@ async function certificateOf(
   const checked = await Promise.all(
     signatures.map(async ({ member, signature }) => {
       const isTheirs = (await recoverCheckpointSigner(checkpoint, signature)) === member;
-      const mayCount = memberOf(view.roster, member) !== undefined;
+      const mayCount = findMember(view.roster, member) !== undefined;
       return { member, signature, counts: isTheirs && mayCount && !view.revoked.includes(member) };
     }),
   );
@@ -216,31 +219,34 @@ async function certificateOf(
     const without = others.length === 0 ? "" : `, the signatures for ${others.join(", ")} left out`;
     throw new Error(`the certificate of index ${checkpoint.index} lacks a quorum${without}`);
   }
-  return { checkpoint, signatures: bySlot(view, counted) };
+  return { checkpoint, signatures: toSlotSignatures(view, counted) };
 }
 
-async function evidenceOf(
+async function verifyEvidence(
   { member, signed }: ReportEquivocation,
   recoverCheckpointSigner: RecoverCheckpointSigner,
 ): Promise<readonly [SignedCheckpoint, SignedCheckpoint]> {
   for (const { checkpoint, signature } of signed) {
     const signer = await recoverCheckpointSigner(checkpoint, signature);
     if (signer !== member) {
-      const what = `the evidence of index ${checkpoint.index} against ${member}`;
-      throw new Error(`${what} is signed by ${signer ?? "nobody"}`);
+      const description = `the evidence of index ${checkpoint.index} against ${member}`;
+      throw new Error(`${description} is signed by ${signer ?? "nobody"}`);
     }
   }
   return signed;
 }
 
-function bySlot(
+function toSlotSignatures(
   view: ContractView,
   signatures: readonly { readonly member: MemberId; readonly signature: string }[],
 ): readonly { readonly slot: number; readonly signature: string }[] {
-  return signatures.map(({ member, signature }) => ({ slot: slotOf(view, member), signature }));
+  return signatures.map(({ member, signature }) => ({
+    slot: requireSlot(view, member),
+    signature,
+  }));
 }
 
-function pendingSlotOf({ mandate, pending }: ContractView, member: MemberId): number {
+function findPendingSlot({ mandate, pending }: ContractView, member: MemberId): number {
   const seat = pending.find(({ id }) => id === member);
   if (seat === undefined) throw new Error(`member ${member} is not pending in mandate ${mandate}`);
   return seat.slot;

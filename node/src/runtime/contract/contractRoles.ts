@@ -6,14 +6,14 @@ import type { ContractStatus } from "./contractStatus.ts";
 const viewMsMax = 3_600_000;
 
 /** The contract's owner is root, and gives roles to workloads. Both hold only while the contract says so. */
-export function contractRolesBy(
+export function createContractRoleLookup(
   chainView: ContractStatus["chainView"],
   nowMs: () => number,
 ): (name: string) => readonly string[] {
   return (name) => {
-    const known = chainView();
-    if (known === null || nowMs() - known.readAtMs > viewMsMax) return [];
-    const { owner, workloads } = known.view;
+    const latest = chainView();
+    if (latest === null || nowMs() - latest.readAtMs > viewMsMax) return [];
+    const { owner, workloads } = latest.view;
     if (name === owner) return [rootRole];
     return workloads.filter(({ user }) => user === name).map(({ role }) => role);
   };

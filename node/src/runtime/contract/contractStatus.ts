@@ -5,7 +5,7 @@ import type { Mandate, MemberId } from "../../consensus/state/ids.ts";
 import type { ChainView, MemberRecord } from "../ports.ts";
 
 export type ContractStatus = {
-  note(view: ChainView, readAtMs: number): void;
+  record(view: ChainView, readAtMs: number): void;
   chainView(): { readonly view: ChainView; readonly readAtMs: number } | null;
   /** null while the contract lists this member, and if it never has. */
   removal(): Removal | null;
@@ -23,8 +23,8 @@ export function createContractStatus(self: MemberId): ContractStatus {
   let newest: { readonly view: ChainView; readonly readAtMs: number } | null = null;
   let removal: Removal | null = null;
   return {
-    note(view, readAtMs) {
-      removal = removalAfter(removal, newest?.view ?? null, view, self);
+    record(view, readAtMs) {
+      removal = detectRemoval(removal, newest?.view ?? null, view, self);
       newest = { view, readAtMs };
     },
     chainView: () => newest,
@@ -33,19 +33,19 @@ export function createContractStatus(self: MemberId): ContractStatus {
 }
 
 /** @param known the removal known so far; a new registration ends it */
-function removalAfter(
+function detectRemoval(
   known: Removal | null,
   before: ChainView | null,
   now: ChainView,
   self: MemberId,
 ): Removal | null {
-  if (placeOf(now, self) !== null) return null;
-  const place = before === null ? null : placeOf(before, self);
-  if (place === null) return known;
-  return { mandate: now.view.mandate, was: place.was, revoked: place.record.revoked };
+  if (findListing(now, self) !== null) return null;
+  const listing = before === null ? null : findListing(before, self);
+  if (listing === null) return known;
+  return { mandate: now.view.mandate, was: listing.was, revoked: listing.record.revoked };
 }
 
-function placeOf(
+function findListing(
   { members, pending }: ChainView,
   self: MemberId,
 ): { readonly was: Removal["was"]; readonly record: MemberRecord } | null {
@@ -57,10 +57,10 @@ function placeOf(
 }
 
 export function describeRemoval({ mandate, was, revoked }: Removal): string {
-  const thing = was === "member" ? "member" : "registration";
+  const subject = was === "member" ? "member" : "registration";
   if (revoked) {
-    return `nothing: this ${thing} was revoked, gone by mandate ${mandate}; its wallet cannot register again`;
+    return `nothing: this ${subject} was revoked, gone by mandate ${mandate}; its wallet cannot register again`;
   }
   const ended = was === "member" ? "removed" : "withdrawn before it was admitted,";
-  return `nothing: this ${thing} was ${ended} in mandate ${mandate}; start it again to register anew`;
+  return `nothing: this ${subject} was ${ended} in mandate ${mandate}; start it again to register anew`;
 }

@@ -1,11 +1,14 @@
-/** Registers this wallet with the contract, and reports when someone else has to act first. */
+/**
+ * NFT registration: registers this node's wallet with the membership contract, using its membership NFT. Reports when
+ * someone else has to act first, for example to mint the token.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import type { BootKey } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import { retry } from "../lib/retry.ts";
-import type { Chain, Log, Registration, Standing } from "../ports.ts";
+import type { Chain, Log, Registration, RegistrationStatus } from "../ports.ts";
 
-export type EnrolOptions = {
+export type NftRegistrationOptions = {
   readonly chain: Pick<
     Chain,
     | "standing"
@@ -27,11 +30,11 @@ export type EnrolOptions = {
   readonly signal: AbortSignal;
 };
 
-type Listed = Extract<Standing, { kind: "registered" }>;
+type RegisteredStatus = Extract<RegistrationStatus, { kind: "registered" }>;
 
 /** Time between two checks whether someone else has acted. It grows, as RPC endpoints limit the number of calls. */
-const lookAgainMs = 1_000;
-const lookAgainMsMax = 10_000;
+const pollIntervalMs = 1_000;
+const pollIntervalMsMax = 10_000;
 
 /**
  * Resolves once the contract lists this wallet with the addresses of this process.
@@ -39,34 +42,37 @@ const lookAgainMsMax = 10_000;
  * @returns `this-boot` when this process itself registered the boot key in the contract, so that it has not forgotten
  * anything; `earlier-boot` when this process is a restart
  */
-export async function enrol(options: EnrolOptions): Promise<"this-boot" | "earlier-boot"> {
+export async function registerWithNft(
+  options: NftRegistrationOptions,
+): Promise<"this-boot" | "earlier-boot"> {
   const { log, signal, onWaiting } = options;
   let lastReason = "";
-  const say = (what: string) => {
+  const reportWaiting = (what: string) => {
     onWaiting(what);
     if (what !== lastReason) log.info({ waitingFor: what }, "waiting");
     lastReason = what;
   };
-  const attempt = attempts(options, say);
-  let pauseMs = lookAgainMs;
+  const attempt = createRegistrationAttempt(options, reportWaiting);
+  let pauseMs = pollIntervalMs;
   for (;;) {
     const outcome = await retry(attempt, {
       signal,
-      onFailure: (error) => say(`the chain: ${error instanceof Error ? error.message : error}`),
+      onFailure: (error) =>
+        reportWaiting(`the chain: ${error instanceof Error ? error.message : error}`),
     });
     if (outcome !== "wait") {
       onWaiting(null);
       return outcome;
     }
     await pause(pauseMs, undefined, { signal });
-    pauseMs = Math.min(pauseMs * 1.5, lookAgainMsMax);
+    pauseMs = Math.min(pauseMs * 1.5, pollIntervalMsMax);
   }
 }
 
 /** Reads the contract once and acts on it. Each attempt knows whether an earlier one may have registered. */
-function attempts(
-  options: EnrolOptions,
-  tell: (what: string) => void,
+function createRegistrationAttempt(
+  options: NftRegistrationOptions,
+  reportWaiting: (what: string) => void,
 ): () => Promise<"this-boot" | "earlier-boot" | "wait"> {
   const { chain, bootKey, tokenId, registration, log } = options;
   let mayBeRegistered = false;
@@ -75,19 +81,23 @@ function attempts(
     const standing = await chain.standing();
     switch (standing.kind) {
       case "registered":
-        if (tokenId !== null && tokenId !== standing.tokenId) noteToken(options, standing);
-        await publish(options, standing, tell);
+        if (tokenId !== null && tokenId !== standing.tokenId) warnOfOtherToken(options, standing);
+        await updateEndpoints(options, standing, reportWaiting);
         // A cold start lists recovering boots as well, so the key alone does not show that this process registered.
         if (standing.bootKey === bootKey && mayBeRegistered) return "this-boot";
         if (standing.waiting) return reregister(await registration());
-        await announce(options);
+        await announceRestart(options);
         return "earlier-boot";
       case "revoked":
-        tell(`nothing: the owner revoked token ${standing.tokenId}, this wallet cannot register`);
+        reportWaiting(
+          `nothing: the owner revoked token ${standing.tokenId}, this wallet cannot register`,
+        );
         return "wait";
       case "no-token":
         if (tokenId === null) {
-          tell(`a membership token for wallet ${standing.wallet}: mint or assign one to it`);
+          reportWaiting(
+            `a membership token for wallet ${standing.wallet}: mint or assign one to it`,
+          );
           return "wait";
         }
         return register(tokenId, await registration());
@@ -98,18 +108,18 @@ function attempts(
     }
   }
 
-  function register(token: bigint, own: Registration): Promise<"this-boot"> {
+  function register(token: bigint, details: Registration): Promise<"this-boot"> {
     log.info({ tokenId: token.toString() }, "registering");
-    return noted(() => chain.register(token, own));
+    return sendRegistration(() => chain.register(token, details));
   }
 
   function reregister({ quoteHash }: Registration): Promise<"this-boot"> {
     log.info({}, "registering this boot in place of the one that waits to become a member");
-    return noted(() => chain.reregister(bootKey, quoteHash));
+    return sendRegistration(() => chain.reregister(bootKey, quoteHash));
   }
 
-  /** The flag is set before sending, as the transaction may be mined even if its answer is lost. */
-  async function noted(send: () => Promise<void>): Promise<"this-boot"> {
+  /** The flag is set before sending, as the transaction may be mined even if its response is lost. */
+  async function sendRegistration(send: () => Promise<void>): Promise<"this-boot"> {
     const before = mayBeRegistered;
     mayBeRegistered = true;
     try {
@@ -129,7 +139,10 @@ function isRefusal(error: unknown): boolean {
   return error instanceof ClusterError && error.fault.code === "chain.reverted";
 }
 
-function noteToken({ tokenId, log }: EnrolOptions, listed: Listed): void {
+function warnOfOtherToken(
+  { tokenId, log }: NftRegistrationOptions,
+  listed: RegisteredStatus,
+): void {
   const tokens = { registered: `${listed.tokenId}`, TOKEN_ID: `${tokenId}` };
   log.warn(tokens, "this node is registered with another token: TOKEN_ID counts once it has left");
 }
@@ -138,14 +151,14 @@ function noteToken({ tokenId, log }: EnrolOptions, listed: Listed): void {
  * Updates the addresses in the contract, which members and clients use. If that fails, this node takes part under the
  * old address, as long as that one still leads to it.
  */
-async function publish(
-  { chain, endpoint, peerEndpoint }: EnrolOptions,
-  listed: Listed,
-  tell: (what: string) => void,
+async function updateEndpoints(
+  { chain, endpoint, peerEndpoint }: NftRegistrationOptions,
+  listed: RegisteredStatus,
+  reportWaiting: (what: string) => void,
 ): Promise<void> {
-  const move = async (name: string, from: string, to: string, send: () => Promise<void>) => {
+  const update = async (name: string, from: string, to: string, send: () => Promise<void>) => {
     if (from === to) return;
-    tell(`the chain: the contract lists ${from} as ${name}, and is told of ${to}`);
+    reportWaiting(`the chain: the contract lists ${from} as ${name}, and is told of ${to}`);
     await send().catch((error: unknown) => {
       const reason = error instanceof Error ? error.message : String(error);
       const what = `the contract lists ${from} as ${name}, and cannot be told of ${to}`;
@@ -153,14 +166,19 @@ async function publish(
     });
   };
   // Update this one first: without it, a restarted node cannot rejoin.
-  await move("PEER_ENDPOINT", listed.peerEndpoint, peerEndpoint, () =>
+  await update("PEER_ENDPOINT", listed.peerEndpoint, peerEndpoint, () =>
     chain.updatePeerEndpoint(peerEndpoint),
   );
-  await move("ENDPOINT", listed.endpoint, endpoint, () => chain.updateEndpoint(endpoint));
+  await update("ENDPOINT", listed.endpoint, endpoint, () => chain.updateEndpoint(endpoint));
 }
 
 /** Announces the restart on the chain. The roster does not change, so nothing depends on it. */
-async function announce({ chain, bootKey, registration, log }: EnrolOptions): Promise<void> {
+async function announceRestart({
+  chain,
+  bootKey,
+  registration,
+  log,
+}: NftRegistrationOptions): Promise<void> {
   try {
     const { quoteHash } = await registration();
     await chain.announceBoot(bootKey, quoteHash);

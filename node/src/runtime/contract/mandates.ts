@@ -4,7 +4,7 @@ import { ClusterError } from "../../errors.ts";
 import type { ChainView, Log } from "../ports.ts";
 import type { MemberNames } from "./memberNames.ts";
 
-export type MandateBegun = {
+export type MandateStart = {
   readonly mandate: number;
   /** Slot of the new leader. */
   readonly leader: number;
@@ -22,35 +22,35 @@ export type MandateBegun = {
 };
 
 /** A mandate as the contract's events describe it. They know members only by slot. */
-export type MandateLogged = Omit<MandateBegun, "leaderName" | "voterNames"> & {
+export type MandateEvent = Omit<MandateStart, "leaderName" | "voterNames"> & {
   /** The member whose removal began it, if any. */
   readonly removed: { readonly slot: number; readonly tokenId: bigint } | null;
 };
 
 /** `tokens` has the token in each slot during that mandate. A slot may have gone to another member since. */
 type KnownMandate = {
-  readonly logged: MandateLogged;
+  readonly logged: MandateEvent;
   readonly tokens: ReadonlyMap<number, bigint>;
 };
 
 /** Mandates that began in blocks `from` to `to`, both included, oldest first. */
-export type ReadMandates = (from: bigint, to: bigint) => Promise<readonly MandateLogged[]>;
+export type ReadMandates = (from: bigint, to: bigint) => Promise<readonly MandateEvent[]>;
 
 export type Mandates = {
   onView(view: ChainView): void;
   /** Resolves when the mandates up to the last view are read, or after a few failed attempts. */
   caughtUp(): Promise<void>;
   /** Newest first. */
-  latest(): readonly MandateBegun[];
+  latest(): readonly MandateStart[];
 };
 
-const keptMax = 12;
+const mandatesMax = 12;
 /** Most endpoints search at most this many blocks at a time: on Ethereum a third of a day. */
 const blocksMax = 2_000n;
 /** An endpoint may show a block a moment before it has the logs. */
 const [retriesMax, retryMs] = [2, 500];
 
-export function keepMandates(
+export function trackMandates(
   read: ReadMandates,
   names: Pick<MemberNames, "ofToken">,
   log: Log,
@@ -58,24 +58,25 @@ export function keepMandates(
   const known = new Map<number, KnownMandate>();
   let newest: ChainView | null = null;
   let readTo = { mandate: 0, leader: "", block: -1n };
-  /** The newest block that is known to have had no news. */
-  let calmBlock = -1n;
+  /** The newest block that is known to have no change of mandate or leader. */
+  let lastUnchangedBlock = -1n;
   let reading: Promise<void> | null = null;
 
-  function findNews(): ChainView | null {
+  function findUnreadView(): ChainView | null {
     if (newest === null) return null;
     const { mandate, leader } = newest.view;
     return mandate !== readTo.mandate || (leader ?? "") !== readTo.leader ? newest : null;
   }
 
   function catchUp(): Promise<void> {
-    if (reading === null && findNews() !== null) reading = readNews();
+    if (reading === null && findUnreadView() !== null) reading = readNewMandates();
     return reading ?? Promise.resolve();
   }
 
-  async function readNews(): Promise<void> {
+  async function readNewMandates(): Promise<void> {
     try {
-      for (let news = findNews(); news !== null; news = findNews()) await readUpTo(news);
+      for (let unread = findUnreadView(); unread !== null; unread = findUnreadView())
+        await readUpTo(unread);
     } catch (error) {
       log.debug({ reason: String(error) }, "how mandates began could not be read");
     } finally {
@@ -86,40 +87,42 @@ export function keepMandates(
   async function readUpTo({ view, members, block }: ChainView): Promise<void> {
     const earliest = block.number > blocksMax ? block.number - blocksMax : 0n;
     // A reorganisation may have replaced mandates that were read before.
-    const goesOn = view.mandate > readTo.mandate && readTo.block <= block.number;
-    const from = goesOn && readTo.block > earliest ? readTo.block : earliest;
+    const isContinuation = view.mandate > readTo.mandate && readTo.block <= block.number;
+    const from = isContinuation && readTo.block > earliest ? readTo.block : earliest;
     const logged = await read(from, block.number).catch((error: unknown) => {
-      // For endpoints that search fewer blocks: the news itself is in the last few.
+      // For endpoints that search fewer blocks: the change itself is in the last few.
       if (!isTooLarge(error)) throw error;
       return read(
-        calmBlock >= 0n && calmBlock < block.number ? calmBlock : block.number,
+        lastUnchangedBlock >= 0n && lastUnchangedBlock < block.number
+          ? lastUnchangedBlock
+          : block.number,
         block.number,
       );
     });
-    for (const one of withTokens(logged, members)) known.set(one.logged.mandate, one);
+    for (const mandate of withTokens(logged, members)) known.set(mandate.logged.mandate, mandate);
     readTo = { mandate: view.mandate, leader: view.leader ?? "", block: block.number };
-    calmBlock = block.number;
+    lastUnchangedBlock = block.number;
   }
 
   return {
     onView(view) {
       newest = view;
-      if (findNews() === null) calmBlock = view.block.number;
+      if (findUnreadView() === null) lastUnchangedBlock = view.block.number;
       void catchUp();
     },
     async caughtUp() {
       await catchUp();
-      for (let left = retriesMax; left > 0 && findNews() !== null; left -= 1) {
+      for (let left = retriesMax; left > 0 && findUnreadView() !== null; left -= 1) {
         await pause(retryMs, undefined, { ref: false });
         await catchUp();
       }
     },
     latest: () => {
-      const inForce = newest?.view.mandate ?? 0;
+      const currentMandate = newest?.view.mandate ?? 0;
       // Leave out mandates that a reorganisation has taken back.
-      const all = [...known.values()].filter(({ logged }) => logged.mandate <= inForce);
+      const all = [...known.values()].filter(({ logged }) => logged.mandate <= currentMandate);
       all.sort((a, b) => b.logged.mandate - a.logged.mandate);
-      return all.slice(0, keptMax).map((one) => withNames(one, names));
+      return all.slice(0, mandatesMax).map((mandate) => withNames(mandate, names));
     },
   };
 }
@@ -130,7 +133,7 @@ function isTooLarge(error: unknown): boolean {
 
 /** Goes back in time from the present members, and puts each removed member back into its slot. */
 function withTokens(
-  oldestFirst: readonly MandateLogged[],
+  oldestFirst: readonly MandateEvent[],
   members: ChainView["members"],
 ): readonly KnownMandate[] {
   let tokens = new Map(members.map(({ slot, tokenId }) => [slot, tokenId]));
@@ -146,10 +149,10 @@ function withTokens(
 function withNames(
   { logged: { removed: _, ...begun }, tokens }: KnownMandate,
   names: Pick<MemberNames, "ofToken">,
-): MandateBegun {
-  function nameOf(slot: number): string {
+): MandateStart {
+  function findName(slot: number): string {
     const tokenId = tokens.get(slot);
     return tokenId === undefined ? "a former member" : names.ofToken(tokenId);
   }
-  return { ...begun, leaderName: nameOf(begun.leader), voterNames: begun.voters.map(nameOf) };
+  return { ...begun, leaderName: findName(begun.leader), voterNames: begun.voters.map(findName) };
 }

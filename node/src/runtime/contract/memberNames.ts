@@ -16,7 +16,7 @@ export type MemberNames = {
   ofToken(tokenId: bigint): string;
   /** The wallet itself if the contract has not listed it since this process started. */
   ofWallet(wallet: string): string;
-  tokenOf(wallet: string): bigint | undefined;
+  findToken(wallet: string): bigint | undefined;
 };
 
 const idForm = /^token-\d+$/i;
@@ -46,7 +46,7 @@ export function createMemberNames(): MemberNames {
       const tokenId = tokens.get(wallet);
       return tokenId === undefined ? wallet : ofToken(tokenId);
     },
-    tokenOf: (wallet) => tokens.get(wallet),
+    findToken: (wallet) => tokens.get(wallet),
   };
 }
 

@@ -50,19 +50,19 @@ export function createNameLookup(options: NameLookupOptions): NameLookup {
       .map(({ tokenId }) => tokenId)
       .filter((id) => !names.has(id) && (attempts.get(id)?.nextMs ?? 0) <= nowMs());
     if (due.length === 0) return;
-    const firstTimers = due.filter((id) => !attempts.has(id));
+    const newTokens = due.filter((id) => !attempts.has(id));
     const done = attempt(due, block.number);
     const waited = Promise.race([done, pause(expectedMsMax, undefined, { ref: false })]).then(
       () => {
-        for (const id of firstTimers) expected.delete(id);
+        for (const id of newTokens) expected.delete(id);
       },
     );
-    for (const id of firstTimers) expected.set(id, waited);
+    for (const id of newTokens) expected.set(id, waited);
   }
 
   async function attempt(tokenIds: readonly bigint[], newestBlock: bigint): Promise<void> {
     for (const id of tokenIds) {
-      attempts.set(id, { count: countOf(id) + 1, nextMs: Number.POSITIVE_INFINITY });
+      attempts.set(id, { count: countAttempts(id) + 1, nextMs: Number.POSITIVE_INFINITY });
     }
     const reason = await find({ tokenIds, newestBlock, onName: names.add, signal }).then(
       () => "its NodeAccessMinted event was not found",
@@ -73,7 +73,7 @@ export function createNameLookup(options: NameLookupOptions): NameLookup {
   }
 
   function scheduleNext(tokenId: bigint, reason: string): void {
-    const count = countOf(tokenId);
+    const count = countAttempts(tokenId);
     const pauseMs = pausesMs[count - 1];
     if (pauseMs !== undefined) {
       attempts.set(tokenId, { count, nextMs: nowMs() + pauseMs });
@@ -86,7 +86,7 @@ export function createNameLookup(options: NameLookupOptions): NameLookup {
     );
   }
 
-  function countOf(tokenId: bigint): number {
+  function countAttempts(tokenId: bigint): number {
     return attempts.get(tokenId)?.count ?? 0;
   }
 

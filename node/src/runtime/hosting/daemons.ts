@@ -1,10 +1,10 @@
 /** Background tasks of services, which run on every member from its registration until it stops. */
-import { reasonOf } from "../../errors.ts";
+import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { retry } from "../lib/retry.ts";
 import type { Log } from "../ports.ts";
 import type { AtMember } from "./memberServices.ts";
-import { atWorkFor } from "./serviceHost.ts";
+import { runAsService } from "./serviceHost.ts";
 
 export type DaemonsOptions = {
   readonly services: readonly AnyService[];
@@ -21,12 +21,12 @@ export function startDaemons({ services, at, log, signal }: DaemonsOptions): voi
       const attempt = async () => {
         // There is no deadline. It would cover only the code before the daemon first waits, and its thread would take
         // memory and time on every idle node.
-        await atWorkFor(service.name, () => run(at(service)));
+        await runAsService(service.name, () => run(at(service)));
         throw new Error("it has ended");
       };
       const onFailure = (error: unknown) => {
-        const what = { service: service.name, daemon, reason: reasonOf(error) };
-        if (!signal.aborted) log.warn(what, "a service's daemon ended, and begins again");
+        const fields = { service: service.name, daemon, reason: getErrorMessage(error) };
+        if (!signal.aborted) log.warn(fields, "a service's daemon exited and will be restarted");
       };
       retry(attempt, { ...pauses, onFailure, signal }).catch(() => undefined);
     }

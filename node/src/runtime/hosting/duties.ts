@@ -1,23 +1,23 @@
 /**
- * Runs what services leave to the leader: their timers and effects.
+ * Runs the duties that services leave to the leader: their timers and effects.
  *
  * Safety assumes: nothing. Two leaders may try the same effect at the same time, under the same id. Only a log entry
- * ends it, and there is just one.
+ * completes it, and there is just one such entry.
  */
 import { once } from "node:events";
 import type { Term } from "../../consensus/state/ids.ts";
-import { reasonOf } from "../../errors.ts";
+import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
-import { type Host, requestFor } from "../../framework/command.ts";
-import { type Duty, dutyIn } from "../../framework/duties.ts";
+import { type Host, toRequest } from "../../framework/command.ts";
+import { type Duty, findStoredDuty } from "../../framework/duties.ts";
 import type { EffectContext } from "../../framework/service.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
-import type { Serving } from "../calls/leading.ts";
+import type { ServingLeader } from "../calls/leading.ts";
 import type { Log } from "../ports.ts";
 import type { Replicated } from "../state/replicated.ts";
-import type { ShareWallet } from "./sharedWallet.ts";
+import type { OpenSharedWallet } from "./sharedWallet.ts";
 import { createTransact, type Transact, type TransactOptions } from "./transact.ts";
-import { createWaiting, type Trying } from "./waiting.ts";
+import { createDutyQueue, type QueuedDuty } from "./waiting.ts";
 
 export type DutiesOptions = {
   readonly services: readonly AnyService[];
@@ -31,7 +31,7 @@ export type DutiesOptions = {
   readonly carryOut: (request: Uint8Array) => Promise<{ readonly result: string }>;
   /** 32 bytes as hex, the same on every member. */
   readonly secretOf: (path: string) => Promise<string>;
-  readonly shareWallet: ShareWallet;
+  readonly shareWallet: OpenSharedWallet;
   /** Runs a service's code. `outside` runs what the node does for it meanwhile. */
   readonly within: Host["within"];
   readonly outside: <Result>(run: () => Result) => Result;
@@ -40,75 +40,81 @@ export type DutiesOptions = {
 
 export type Duties = {
   /** Call this several times a second. */
-  sweep(serving: Serving | null): void;
+  sweep(serving: ServingLeader | null): void;
   /** Resolves once nothing is in progress. */
   settled(): Promise<void>;
 };
 
 const effectMsMax = 60_000;
-const retry = { firstMs: 200, mostMs: 60_000 } as const;
+const retry = { firstMs: 200, maxMs: 60_000 } as const;
 
 export function createDuties(options: DutiesOptions): Duties {
   const { services, replicated, nowMs, wallMs, log } = options;
-  const walletOf: TransactOptions["walletOf"] = async (service, rpcUrls) =>
+  const getWallet: TransactOptions["walletOf"] = async (service, rpcUrls) =>
     options.shareWallet(await options.secretOf(secretPath(service, "wallet")), rpcUrls);
-  const transact = createTransact({ ...options, walletOf });
+  const transact = createTransact({ ...options, walletOf: getWallet });
   const byName = new Map(services.map((service) => [service.name, service]));
-  let waiting = createWaiting();
-  let leadsIn: Term | null = null;
+  let waiting = createDutyQueue();
+  let leaderTerm: Term | null = null;
   let leading = new AbortController();
-  const underWay = new Set<Promise<void>>();
+  const inFlight = new Set<Promise<void>>();
 
-  function take(duty: Duty, known: Trying): void {
-    known.attempts += 1;
-    known.untilMs = Number.POSITIVE_INFINITY;
+  function startDuty(duty: Duty, task: QueuedDuty): void {
+    task.attempts += 1;
+    task.untilMs = Number.POSITIVE_INFINITY;
     const service = byName.get(duty.service);
     // The service is not in this release. A member with a release that has it will lead sooner or later.
     if (service === undefined) return;
-    const work = tryOnce(service, duty, known);
-    underWay.add(work);
-    void work.finally(() => underWay.delete(work));
+    const work = tryOnce(service, duty, task);
+    inFlight.add(work);
+    void work.finally(() => inFlight.delete(work));
   }
 
-  async function tryOnce(service: AnyService, duty: Duty, known: Trying): Promise<void> {
+  async function tryOnce(service: AnyService, duty: Duty, task: QueuedDuty): Promise<void> {
     const [{ signal }, queue] = [leading, waiting];
-    const attempt = known.attempts;
+    const attempt = task.attempts;
     try {
-      await carryOut({ ...options, transact, walletOf }, service, duty, { attempt, signal });
-      queue.forget(duty.id);
+      await runDuty({ ...options, transact, walletOf: getWallet }, service, duty, {
+        attempt,
+        signal,
+      });
+      queue.remove(duty.id);
     } catch (error) {
-      const waitMs = Math.min(retry.firstMs * 2 ** (attempt - 1), retry.mostMs);
-      known.untilMs = nowMs() + waitMs;
+      const waitMs = Math.min(retry.firstMs * 2 ** (attempt - 1), retry.maxMs);
+      task.untilMs = nowMs() + waitMs;
       if (signal.aborted) return;
       const { kind, name, id } = duty;
-      const what = { service: service.name, [kind]: name, id, attempt, waitMs };
-      log.warn({ ...what, reason: reasonOf(error) }, `a ${kind} failed, and is tried again`);
+      const fields = { service: service.name, [kind]: name, id, attempt, waitMs };
+      log.warn(
+        { ...fields, reason: getErrorMessage(error) },
+        `a ${kind} failed, and is tried again`,
+      );
     }
   }
 
   return {
     sweep(serving) {
       const term = serving?.isSelf === true ? serving.term : null;
-      if (term !== leadsIn) {
+      if (term !== leaderTerm) {
         leading.abort();
-        [leading, waiting] = [new AbortController(), createWaiting()];
-        leadsIn = term;
+        [leading, waiting] = [new AbortController(), createDutyQueue()];
+        leaderTerm = term;
       }
       if (term === null || !options.isTermApplied()) return;
       const chosen = replicated().read(({ system }, at) => {
-        waiting.learn(system, at.system, wallMs());
+        waiting.refresh(system, at.system, wallMs());
         return waiting
-          .choose(nowMs())
-          .map((one) => ({ one, duty: dutyIn(one, system, at.system) }));
+          .selectDue(nowMs())
+          .map((one) => ({ one, duty: findStoredDuty(one, system, at.system) }));
       });
       for (const { one, duty } of chosen) {
         // It was cancelled, or a previous leader has finished it.
-        if (duty === null) waiting.forget(one.id);
-        else take(duty, one);
+        if (duty === null) waiting.remove(one.id);
+        else startDuty(duty, one);
       }
     },
     async settled() {
-      await Promise.all(underWay);
+      await Promise.all(inFlight);
     },
   };
 }
@@ -116,26 +122,26 @@ export function createDuties(options: DutiesOptions): Duties {
 /** The path of a secret that dstack derives for a service. */
 export const secretPath = (service: string, name: string): string => `service/${service}/${name}`;
 
-async function carryOut(
+async function runDuty(
   options: DutiesOptions & Pick<TransactOptions, "walletOf"> & { readonly transact: Transact },
   service: AnyService,
   { kind, id, name, input }: Duty,
   { attempt, signal }: { readonly attempt: number; readonly signal: AbortSignal },
 ): Promise<void> {
   const { outside } = options;
-  const by = { caller: null, idempotencyKey: null };
+  const origin = { caller: null, idempotencyKey: null };
   if (kind === "timer") {
-    await options.carryOut(encodeRequest(requestFor(service, ["timer", id], by)));
+    await options.carryOut(encodeRequest(toRequest(service, ["timer", id], origin)));
     return;
   }
   const effect = service.effects.get(name);
   if (effect === undefined) throw new Error(`this version has no effect named ${name}`);
-  const ending = AbortSignal.any([signal, AbortSignal.timeout(effectMsMax)]);
+  const abortSignal = AbortSignal.any([signal, AbortSignal.timeout(effectMsMax)]);
   let sent = 0;
   const context: EffectContext = {
     id,
     attempt,
-    signal: ending,
+    signal: abortSignal,
     wallet: () => outside(async () => (await options.walletOf(service.name)).address),
     secret: (secret) => outside(() => options.secretOf(secretPath(service.name, secret))),
     transact(outgoing) {
@@ -146,9 +152,9 @@ async function carryOut(
   const result = await Promise.race([
     options.within(service, async () => effect.run(effect.schema.parse(input), context)),
     // An effect that ignores the signal is abandoned all the same.
-    once(ending, "abort").then(() => {
-      throw new Error("it took too long, or this node leads no more");
+    once(abortSignal, "abort").then(() => {
+      throw new Error("it took too long, or this node is no longer the leader");
     }),
   ]);
-  await options.carryOut(encodeRequest(requestFor(service, ["effect", id, result ?? null], by)));
+  await options.carryOut(encodeRequest(toRequest(service, ["effect", id, result ?? null], origin)));
 }

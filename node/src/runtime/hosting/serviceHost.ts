@@ -6,16 +6,17 @@ import { EtcdError, errors } from "../../stateMachine/etcd/errors.ts";
 import type { Count, Log } from "../ports.ts";
 import { withDeadline } from "./deadline.ts";
 
-const atWork = new AsyncLocalStorage<string>();
+const currentServiceStorage = new AsyncLocalStorage<string>();
 
 /** The service whose code is running, or has started the running code. */
-export const serviceAtWork = (): string | undefined => atWork.getStore();
+export const serviceAtWork = (): string | undefined => currentServiceStorage.getStore();
 /** Runs the node's own code at a service's request. */
-export const outside = <Result>(run: () => Result): Result => atWork.exit(run);
+export const runOutsideService = <Result>(run: () => Result): Result =>
+  currentServiceStorage.exit(run);
 
 /** Runs a service's code without a time limit. */
-export function atWorkFor<Result>(service: string, run: () => Result): Result {
-  return atWork.run(service, run);
+export function runAsService<Result>(service: string, run: () => Result): Result {
+  return currentServiceStorage.run(service, run);
 }
 
 /** Well below `SUSPECT_AFTER_MS`, because a leader that is silent for that long is deposed. */
@@ -24,9 +25,9 @@ const serviceMsMax = 500;
 /**
  * Runs a service's code with a time limit. @throws DeadlineError; and anything that `run` throws
  */
-export const within: Host["within"] = ({ name, options }, run) =>
+export const runWithServiceDeadline: Host["within"] = ({ name, options }, run) =>
   // Not the other way round: code that is ended would stay marked as running.
-  atWork.run(name, options.endsSurely ? run : () => withDeadline(serviceMsMax, run));
+  currentServiceStorage.run(name, options.endsSurely ? run : () => withDeadline(serviceMsMax, run));
 
 /** Commands that take more processor time are reported, as they block everything else on the leader. */
 const commandMsMax = 50;
@@ -37,11 +38,11 @@ function readProcessorMs(): number {
   return (user + system) / 1_000;
 }
 
-export type Noting = { readonly log: Pick<Log, "error">; readonly count: Count };
+export type FailureReporter = { readonly log: Pick<Log, "error">; readonly count: Count };
 
 /** @param what the part of the service that threw the exception */
-export function noteFailure(
-  { log, count }: Noting,
+export function reportServiceFailure(
+  { log, count }: FailureReporter,
   { service, what, error }: { readonly service: string; what: string; error: unknown },
 ): void {
   count("service_failures_total", { service });
@@ -58,7 +59,7 @@ function isStoreFull(error: unknown): boolean {
   }
 }
 
-export function serviceHost({
+export function createServiceHost({
   url,
   cluster,
   log,
@@ -75,9 +76,9 @@ export function serviceHost({
     leader: () => url,
     cluster,
     nowMs: readProcessorMs,
-    within,
+    within: runWithServiceDeadline,
     onFailure(service, what, error) {
-      if (!isStoreFull(error)) noteFailure({ log, count }, { service, what, error });
+      if (!isStoreFull(error)) reportServiceFailure({ log, count }, { service, what, error });
     },
     onTaken(service, what, ms) {
       const command = `${service} ${what}`;

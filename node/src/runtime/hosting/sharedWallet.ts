@@ -3,7 +3,7 @@
 import type { Mined, Outgoing } from "../../framework/service.ts";
 
 /** A signed transaction. Only one can ever be mined per nonce. Prices are in wei per gas, as decimal digits. */
-export type Signed = {
+export type SignedTransaction = {
   readonly nonce: number;
   readonly hash: string;
   readonly raw: string;
@@ -15,7 +15,7 @@ export type Signed = {
  * @param key in hex
  * @param rpcUrls endpoints of a chain other than the membership contract's
  */
-export type ShareWallet = (key: string, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
+export type OpenSharedWallet = (key: string, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
 
 /** Rejects with a ChainError. */
 export type SharedWallet = {
@@ -23,9 +23,9 @@ export type SharedWallet = {
   /** The id of the chain that the nonces belong to; null for the membership contract's. */
   readonly chain: number | null;
   /** Signs a transaction without sending it. @param nonceMin lower nonces belong to others */
-  sign(outgoing: Outgoing, nonceMin: number): Promise<Signed>;
+  sign(outgoing: Outgoing, nonceMin: number): Promise<SignedTransaction>;
   /** Signs a replacement, at a price at which nodes accept it. */
-  raise(outgoing: Outgoing, before: Signed): Promise<Signed>;
+  raiseFee(outgoing: Outgoing, before: SignedTransaction): Promise<SignedTransaction>;
   /** Sends the last transaction, and waits until any of them is mined. @returns null if none is in time */
-  send(signed: readonly Signed[]): Promise<Mined | null>;
+  send(signed: readonly SignedTransaction[]): Promise<Mined | null>;
 };

@@ -4,12 +4,12 @@
  */
 
 import type { AnyService } from "../../framework/anyService.ts";
-import { readResult, requestFor } from "../../framework/command.ts";
-import { nextNonce, type Sending } from "../../framework/sent.ts";
+import { readResult, toRequest } from "../../framework/command.ts";
+import { nextNonce, type PendingTransaction } from "../../framework/sent.ts";
 import type { Mined, Outgoing } from "../../framework/service.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
 import type { Replicated } from "../state/replicated.ts";
-import type { SharedWallet, Signed } from "./sharedWallet.ts";
+import type { SharedWallet, SignedTransaction } from "./sharedWallet.ts";
 
 export type TransactOptions = {
   readonly replicated: () => Pick<Replicated, "read">;
@@ -25,7 +25,7 @@ export type Transact = (
   outgoing: Outgoing,
 ) => Promise<Mined>;
 
-type Place = Pick<Sending, "id" | "nth" | "chain">;
+type TransactionKey = Pick<PendingTransaction, "id" | "nth" | "chain">;
 
 export function createTransact({ replicated, carryOut, walletOf }: TransactOptions): Transact {
   /** Transactions wait for each other, because the next nonce is known only once the last one is recorded. */
@@ -33,27 +33,27 @@ export function createTransact({ replicated, carryOut, walletOf }: TransactOptio
 
   async function record(
     service: AnyService,
-    { id, nth, chain }: Place,
-    signed: readonly Signed[],
-  ): Promise<readonly Signed[]> {
-    const by = { caller: null, idempotencyKey: null };
-    const request = requestFor(service, ["sent", id, nth, signed, chain], by);
+    { id, nth, chain }: TransactionKey,
+    signed: readonly SignedTransaction[],
+  ): Promise<readonly SignedTransaction[]> {
+    const origin = { caller: null, idempotencyKey: null };
+    const request = toRequest(service, ["sent", id, nth, signed, chain], origin);
     const { status, body } = readResult((await carryOut(encodeRequest(request))).result);
     if (status !== 200) throw new Error(`the transaction was not recorded: ${body}`);
-    return JSON.parse(body) as readonly Signed[];
+    return JSON.parse(body) as readonly SignedTransaction[];
   }
 
   return async (service, effect, outgoing) => {
     const wallet = await walletOf(service.name, outgoing.rpcUrls);
     const { chain } = wallet;
-    const place = { ...effect, chain };
+    const key = { ...effect, chain };
     const turn = queue.then(async () => {
-      const known = await record(service, place, []);
-      if (known.length > 0) return known;
+      const recorded = await record(service, key, []);
+      if (recorded.length > 0) return recorded;
       const next = replicated().read(({ system }, at) =>
         nextNonce(system, at.system, { service: service.name, chain }),
       );
-      return record(service, place, [await wallet.sign(outgoing, next)]);
+      return record(service, key, [await wallet.sign(outgoing, next)]);
     });
     queue = turn.catch(() => undefined);
     const signed = await turn;
@@ -61,7 +61,7 @@ export function createTransact({ replicated, carryOut, walletOf }: TransactOptio
     if (mined !== null) return mined;
     const last = signed.at(-1);
     if (last !== undefined)
-      await record(service, place, [...signed, await wallet.raise(outgoing, last)]);
+      await record(service, key, [...signed, await wallet.raiseFee(outgoing, last)]);
     throw new Error(`${last?.hash} was not mined in time: the next try bids more`);
   };
 }

@@ -2,7 +2,7 @@
  * All work of the main thread for clients. It gets some milliseconds in each turn of the event
  * loop, however much clients request.
  *
- * The same thread answers the other members, which consider a silent leader dead. So long work runs in steps, a few per
+ * The same thread responds to the other members, which consider a silent leader dead. So long work runs in steps, a few per
  * turn, and work that cannot be split starts only while the current turn has time left. Messages and heartbeats of
  * members are handled between two turns.
  *
@@ -27,22 +27,27 @@ export type ClientWork = {
   runSteps<Result>(steps: Steps<Result>): Result | Promise<Result>;
 };
 
-export type Turns = {
+export type ClientWorkOptions = {
   readonly msMax: number;
   /** Time for one long work before the next one gets its slice. */
   readonly sliceMs: number;
   readonly nowMs: () => number;
   /** Calls back in the next turn of the event loop. */
-  readonly inNextTurn: (goOn: () => void) => void;
+  readonly inNextTurn: (runTurn: () => void) => void;
 };
 
-/** The oldest long work has all of these slices but one, which the others have in turn. So none waits for ever. */
+/** The oldest long work gets all of these slices but one, which the others share round-robin. So none starves. */
 const slicesInRound = 4;
 
 /** Does some of the work. @returns whether it is finished */
 type Slice = () => boolean;
 
-export function createClientWork({ msMax, sliceMs, nowMs, inNextTurn }: Turns): ClientWork {
+export function createClientWork({
+  msMax,
+  sliceMs,
+  nowMs,
+  inNextTurn,
+}: ClientWorkOptions): ClientWork {
   const short: Slice[] = [];
   /** The oldest comes first. */
   const long: Slice[] = [];
@@ -55,28 +60,28 @@ export function createClientWork({ msMax, sliceMs, nowMs, inNextTurn }: Turns): 
 
   const hasTime = (): boolean => usedMs < msMax;
 
-  function beginNextTurn(): void {
+  function scheduleNextTurn(): void {
     if (isNextTurnDue) return;
     isNextTurnDue = true;
-    inNextTurn(goOn);
+    inNextTurn(runTurn);
   }
 
-  function goOn(): void {
+  function runTurn(): void {
     isNextTurnDue = false;
     usedMs = 0;
-    takeLong();
-    while (hasTime() && (takeShort() || takeLong()));
-    if (short.length + long.length > 0) beginNextTurn();
+    runLongSlice();
+    while (hasTime() && (runShortSlice() || runLongSlice()));
+    if (short.length + long.length > 0) scheduleNextTurn();
   }
 
-  function takeShort(): boolean {
+  function runShortSlice(): boolean {
     const slice = short.shift();
     if (slice === undefined) return false;
     if (!slice()) long.push(slice);
     return true;
   }
 
-  function takeLong(): boolean {
+  function runLongSlice(): boolean {
     longSlices += 1;
     const isForOthers = longSlices % slicesInRound === 0 && long.length > 1;
     if (isForOthers) other = (other % (long.length - 1)) + 1;
@@ -89,7 +94,7 @@ export function createClientWork({ msMax, sliceMs, nowMs, inNextTurn }: Turns): 
     return true;
   }
 
-  function timed<Result>(work: () => Result): Result {
+  function runTimed<Result>(work: () => Result): Result {
     if (isRunning) return work();
     const sinceMs = nowMs();
     isRunning = true;
@@ -99,19 +104,19 @@ export function createClientWork({ msMax, sliceMs, nowMs, inNextTurn }: Turns): 
       isRunning = false;
       usedMs += nowMs() - sinceMs;
       // A call that takes microseconds should not wake the loop again.
-      if (usedMs > msMax / 10) beginNextTurn();
+      if (usedMs > msMax / 10) scheduleNextTurn();
     }
   }
 
-  function later<Result>(
+  function enqueue<Result>(
     waiting: Slice[],
     work: () => Done<Result | Promise<Result>> | null,
   ): Promise<Result> {
-    beginNextTurn();
+    scheduleNextTurn();
     return new Promise((resolve, reject) => {
       waiting.push(() => {
         try {
-          const done = timed(work);
+          const done = runTimed(work);
           if (done !== null) resolve(done.result);
           return done !== null;
         } catch (error) {
@@ -123,11 +128,11 @@ export function createClientWork({ msMax, sliceMs, nowMs, inNextTurn }: Turns): 
   }
 
   function run<Result>(work: () => Result): Result | Promise<Result> {
-    return isRunning || hasTime() ? timed(work) : runLater(work);
+    return isRunning || hasTime() ? runTimed(work) : runLater(work);
   }
 
   function runLater<Result>(work: () => Result): Promise<Result> {
-    return later(short, () => ({ result: work() }));
+    return enqueue(short, () => ({ result: work() }));
   }
 
   function runSteps<Result>(steps: Steps<Result>): Result | Promise<Result> {
@@ -143,9 +148,9 @@ export function createClientWork({ msMax, sliceMs, nowMs, inNextTurn }: Turns): 
       return null;
     };
     // Treat it as short, because it is not yet known whether it is long.
-    if (!hasTime()) return later(short, slice);
-    const done = timed(slice);
-    return done === null ? later(long, slice) : done.result;
+    if (!hasTime()) return enqueue(short, slice);
+    const done = runTimed(slice);
+    return done === null ? enqueue(long, slice) : done.result;
   }
 
   return { run, runLater, runSteps };

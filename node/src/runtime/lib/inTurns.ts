@@ -1,7 +1,7 @@
 import type { Steps } from "../../store/steps.ts";
 
 /** Called with the finished share of the work, from 0 to 1. */
-export type Tell = (share: number) => void;
+export type ProgressCallback = (share: number) => void;
 
 /** Minimum and maximum time in one turn of the event loop, so that others do not wait longer. */
 const turnMs = { least: 1, most: 8 };
@@ -13,16 +13,16 @@ const turnMs = { least: 1, most: 8 };
  * @param isWanted when it returns false, the work stops
  * @param tell called with the finished share of the work
  */
-export function inTurns<Result>(
+export function runInTurns<Result>(
   steps: Steps<Result>,
   done: (result: Result) => void,
-  { isWanted, tell }: { isWanted?: () => boolean; tell?: Tell | undefined } = {},
+  { isWanted, tell }: { isWanted?: () => boolean; tell?: ProgressCallback | undefined } = {},
 ): void {
-  function goOn(othersMs: number): void {
+  function runTurn(othersMs: number): void {
     if (isWanted?.() === false) return;
-    const beganMs = performance.now();
-    const endMs = beganMs + Math.min(Math.max(othersMs / 2, turnMs.least), turnMs.most);
-    let nowMs = beganMs;
+    const startMs = performance.now();
+    const endMs = startMs + Math.min(Math.max(othersMs / 2, turnMs.least), turnMs.most);
+    let nowMs = startMs;
     while (nowMs < endMs) {
       const next = steps.next();
       if (next.done === true) {
@@ -30,13 +30,13 @@ export function inTurns<Result>(
         return;
       }
       if (next.value instanceof Promise) {
-        void next.value.then(() => setImmediate(goOn, 0));
+        void next.value.then(() => setImmediate(runTurn, 0));
         return;
       }
       if (typeof next.value === "number") tell?.(next.value);
       nowMs = performance.now();
     }
-    setImmediate(() => goOn(performance.now() - nowMs));
+    setImmediate(() => runTurn(performance.now() - nowMs));
   }
-  goOn(0);
+  runTurn(0);
 }

@@ -5,7 +5,7 @@
  * Parsing sixteen megabytes of brackets blocks a process for seconds, longer than a leader may be silent.
  * Counting them takes some milliseconds.
  */
-export function jsonValuesIn(text: Uint8Array): number {
+export function countJsonValues(text: Uint8Array): number {
   let count = 1;
   for (const byte of text) if (byte === comma || byte === bracket || byte === brace) count += 1;
   return count;

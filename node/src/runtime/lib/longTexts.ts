@@ -2,7 +2,7 @@
  * Converts between bytes and text with one character per byte, using Node.js. For 100 bytes
  * this takes a tenth of the time.
  */
-import type { LongTexts } from "../../store/codec.ts";
+import type { TextCodec } from "../../store/codec.ts";
 
 type Latin1 = {
   latin1Slice(this: Uint8Array, start: number, end: number): string;
@@ -12,7 +12,7 @@ type Latin1 = {
 // Buffer's documented methods call these. They accept only Buffers, and creating one costs more than the conversion.
 const { latin1Slice, latin1Write } = Buffer.prototype as unknown as Latin1;
 
-export const longTexts: LongTexts = {
+export const longTexts: TextCodec = {
   read: (bytes, start, end) => latin1Slice.call(bytes, start, end),
   write: (bytes, at, text) => void latin1Write.call(bytes, text, at, text.length),
 };

@@ -11,7 +11,7 @@ const unprintable = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** The text in one line. */
 export function printable(text: string): string {
-  return plain.test(text) ? text : text.replaceAll(unprintable, escaped);
+  return plain.test(text) ? text : text.replaceAll(unprintable, escapeCharacter);
 }
 
 /** For text whose line breaks are ours. */
@@ -19,7 +19,7 @@ export function printableLines(text: string): string {
   return text.split("\n").map(printable).join("\n");
 }
 
-function escaped(character: string): string {
+function escapeCharacter(character: string): string {
   const units = Array.from({ length: character.length }, (_, at) => character.charCodeAt(at));
   return units.map((unit) => `\\u${unit.toString(16).padStart(4, "0")}`).join("");
 }

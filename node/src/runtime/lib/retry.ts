@@ -1,7 +1,7 @@
 /** Retries with growing pauses, for adapters whose counterpart is not available. */
 import { setTimeout as pause } from "node:timers/promises";
 
-export type Retry = {
+export type RetryOptions = {
   /** Ends the waiting, also during an attempt. The call then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /** Called with every failure. Throw from here to give up. */
@@ -11,7 +11,7 @@ export type Retry = {
 };
 
 /** Calls `attempt` until it succeeds. Pauses double from `firstPauseMs` to `pauseMsMax`. */
-export async function retry<T>(attempt: () => Promise<T>, options: Retry): Promise<T> {
+export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions): Promise<T> {
   const { signal, onFailure, firstPauseMs = 100, pauseMsMax = 5_000 } = options;
   let pauseMs = firstPauseMs;
   for (;;) {
@@ -28,7 +28,7 @@ export async function retry<T>(attempt: () => Promise<T>, options: Retry): Promi
   }
 }
 
-/** An attempt may wait long for an answer that never comes, but the node must be able to stop. */
+/** An attempt may wait long for a response that never comes, but the node must be able to stop. */
 async function unlessAborted<T>(
   attempt: () => Promise<T>,
   signal: AbortSignal | undefined,

@@ -3,23 +3,25 @@ import { overloaded } from "../calls/calls.ts";
 
 /** Maximum queue length. Further calls are refused. */
 const waitingMax = 32;
-/** After each work, nine times its duration is left for everything else. */
-const restShare = 9;
+/** After each task, nine times its duration is left for everything else. */
+const idleFactor = 9;
 
 /**
- * Runs one work at a time, each in its own turn of the event loop. Together they take at most a tenth of the
- * time, however often strangers call.
+ * Runs one task at a time, each in its own turn of the event loop. Together they take at most a tenth of the time,
+ * however often unauthenticated clients call.
  *
- * @throws CallError overloaded, as a rejected promise
+ * Rejects with CallError overloaded when the queue is full.
  */
-export function throttled(rest = quietly): <Result>(work: () => Result) => Promise<Result> {
-  let rested: Promise<unknown> = Promise.resolve();
+export function createThrottle(
+  sleep = sleepUnref,
+): <Result>(work: () => Result) => Promise<Result> {
+  let ready: Promise<unknown> = Promise.resolve();
   let waiting = 0;
   return (work) => {
     if (waiting >= waitingMax) return Promise.reject(overloaded(`${waiting} such reads wait`));
     waiting += 1;
     let tookMs = 0;
-    const done = rested.then(() => {
+    const done = ready.then(() => {
       waiting -= 1;
       const sinceMs = performance.now();
       try {
@@ -28,11 +30,11 @@ export function throttled(rest = quietly): <Result>(work: () => Result) => Promi
         tookMs = performance.now() - sinceMs;
       }
     });
-    rested = done.catch(() => undefined).then(() => rest(tookMs * restShare));
+    ready = done.catch(() => undefined).then(() => sleep(tookMs * idleFactor));
     return done;
   };
 }
 
-function quietly(ms: number): Promise<void> {
+function sleepUnref(ms: number): Promise<void> {
   return pause(ms, undefined, { ref: false });
 }

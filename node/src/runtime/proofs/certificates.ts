@@ -23,7 +23,7 @@ export type Certificates = {
   /** null if there is none that the contract would accept now. */
   newest(): Promise<Certificate | null>;
   /** The certificate in the form that clients verify. */
-  shown(certificate: Certificate): Certified;
+  format(certificate: Certificate): Certified;
 };
 
 export function createCertificates({
@@ -33,37 +33,37 @@ export function createCertificates({
 }: CertificatesOptions): Certificates {
   let newest: { readonly given: Certificate; readonly vetted: Promise<Certificate> } | null = null;
   /** The last valid one. A newer one may lack a quorum once wrong signatures are left out. */
-  let holding: Certificate | null = null;
+  let lastValid: Certificate | null = null;
 
   return {
     async newest() {
       const { certificate: given } = replica().certification;
       if (given !== null && given !== newest?.given) {
-        newest = { given, vetted: vet(given, recoverCheckpointSigner) };
+        newest = { given, vetted: dropInvalidSignatures(given, recoverCheckpointSigner) };
       }
       const vetted = newest === null ? null : await newest.vetted;
-      if (vetted !== null && holds(replica(), vetted)) holding = vetted;
-      return holding !== null && holds(replica(), holding) ? holding : null;
+      if (vetted !== null && isAcceptable(replica(), vetted)) lastValid = vetted;
+      return lastValid !== null && isAcceptable(replica(), lastValid) ? lastValid : null;
     },
-    shown(certificate) {
+    format(certificate) {
       const { beginning, index, logRoot, stateHash } = certificate.checkpoint;
       return {
         chainId: cluster.chainId,
-        contract: prefixed(cluster.contract.slice(2)),
+        contract: toPrefixedHex(cluster.contract.slice(2)),
         checkpoint: {
-          beginning: prefixed(beginning),
+          beginning: toPrefixedHex(beginning),
           index,
-          logRoot: prefixed(logRoot),
-          stateHash: prefixed(stateHash),
+          logRoot: toPrefixedHex(logRoot),
+          stateHash: toPrefixedHex(stateHash),
         },
-        signatures: signaturesOf(certificate, replica()),
+        signatures: formatSignatures(certificate, replica()),
       };
     },
   };
 }
 
 /** Removes signatures that are not the member's own, as the core does not check them. */
-async function vet(
+async function dropInvalidSignatures(
   { checkpoint, signatures }: Certificate,
   recoverCheckpointSigner: RecoverCheckpointSigner,
 ): Promise<Certificate> {
@@ -80,7 +80,7 @@ async function vet(
  * Whether the contract, as this node sees it, would accept the certificate,
  * and this log reaches that far.
  */
-function holds(
+function isAcceptable(
   { view, commitIndex, setup }: Replica,
   { checkpoint, signatures }: Certificate,
 ): boolean {
@@ -91,14 +91,20 @@ function holds(
   return isQuorumOfEach([view.roster], counted);
 }
 
-function signaturesOf({ signatures }: Certificate, { view }: Replica): Certified["signatures"] {
+function formatSignatures({ signatures }: Certificate, { view }: Replica): Certified["signatures"] {
   return (view?.roster.members ?? []).flatMap(({ slot, id }) => {
     const own = signatures.find(({ member }) => member === id);
     if (own === undefined || view?.revoked.includes(id)) return [];
-    return [{ slot, wallet: prefixed(id.slice(2)), signature: prefixed(own.signature.slice(2)) }];
+    return [
+      {
+        slot,
+        wallet: toPrefixedHex(id.slice(2)),
+        signature: toPrefixedHex(own.signature.slice(2)),
+      },
+    ];
   });
 }
 
-export function prefixed(digits: string): `0x${string}` {
+export function toPrefixedHex(digits: string): `0x${string}` {
   return `0x${digits.toLowerCase()}`;
 }

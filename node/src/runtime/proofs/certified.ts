@@ -5,27 +5,27 @@
 import { z } from "zod";
 
 const hexBytes = (digits: RegExp) => z.templateLiteral(["0x", z.string().regex(digits)]);
-export const hexOf = (bytes: number) => hexBytes(new RegExp(`^[0-9a-f]{${2 * bytes}}$`));
-export const someBytes = hexBytes(/^(?:[0-9a-f]{2})+$/);
-export const word = hexOf(32);
-const address = hexOf(20);
-export const position = z.number().int().positive();
+export const hexSchema = (bytes: number) => hexBytes(new RegExp(`^[0-9a-f]{${2 * bytes}}$`));
+export const bytesSchema = hexBytes(/^(?:[0-9a-f]{2})+$/);
+export const hashSchema = hexSchema(32);
+const address = hexSchema(20);
+export const positiveIntSchema = z.number().int().positive();
 
 const signature = z.strictObject({
   slot: z.number().int().min(0).max(255),
   wallet: address,
   /** EIP-712 `Checkpoint` over the contract's domain, 65 bytes. */
-  signature: hexOf(65),
+  signature: hexSchema(65),
 });
 
 export const certifiedShape = {
-  chainId: position,
+  chainId: positiveIntSchema,
   contract: address,
   checkpoint: z.strictObject({
-    beginning: word,
-    index: position,
-    logRoot: word,
-    stateHash: word,
+    beginning: hashSchema,
+    index: positiveIntSchema,
+    logRoot: hashSchema,
+    stateHash: hashSchema,
   }),
   signatures: z
     .array(signature)

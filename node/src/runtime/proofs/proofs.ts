@@ -10,7 +10,7 @@ import { versionAt } from "../../store/keyspace.ts";
 import type { Proven } from "../state/marks.ts";
 import type { Replicated } from "../state/replicated.ts";
 import type { Certificates } from "./certificates.ts";
-import type { Signed } from "./proof.ts";
+import type { SignedStateProof } from "./proof.ts";
 
 /** Since the call began, no quorum has signed a state that this node has seen. */
 export type ProofFault = { readonly code: "proof.unsigned"; readonly waitedMs: number };
@@ -30,10 +30,10 @@ export type Proofs = {
   /**
    * Proves what a client's key holds now, or held a little later.
    *
-   * @param check throws when this node can no longer answer
+   * @param check throws when this node can no longer respond
    * @throws ProofError; and anything that `check` throws
    */
-  of(key: Bytes, check: () => void): Promise<Signed>;
+  of(key: Bytes, check: () => void): Promise<SignedStateProof>;
   /** Call this before the state is hashed for another mark. */
   onStateHashed(): void;
 };
@@ -43,29 +43,29 @@ type Caller = {
   /** The minimum revision of a proof. Before it, the key held something else. */
   readonly since: number;
   /** Proofs without signatures yet, oldest first. */
-  readonly taken: Proven[];
+  readonly candidates: Proven[];
 };
 
 /** A checkpoint is signed while the state is hashed for the next one, or the one after that. */
-const takenMax = 8;
+const candidatesMax = 8;
 
 export function createProofs(options: ProofsOptions): Proofs {
   const { replicated, certificates, msMax, nowMs, pause } = options;
   const callers = new Set<Caller>();
 
-  function take({ key, since, taken }: Caller): void {
+  function collectProof({ key, since, candidates: taken }: Caller): void {
     const proven = replicated.prove(key);
     if (proven !== null && proven.proof.revision >= since) taken.push(proven);
-    if (taken.length > takenMax) taken.shift();
+    if (taken.length > candidatesMax) taken.shift();
   }
 
-  async function signed({ taken }: Caller): Promise<Signed | null> {
+  async function findSignedProof({ candidates: taken }: Caller): Promise<SignedStateProof | null> {
     const certificate = await certificates.newest();
     if (certificate === null) return null;
     const { stateHash } = certificate.checkpoint;
     const proven = taken.find((one) => one.stateHash === stateHash);
     if (proven === undefined) return null;
-    return { proof: proven.proof, certified: certificates.shown(certificate) };
+    return { proof: proven.proof, certified: certificates.format(certificate) };
   }
 
   return {
@@ -74,31 +74,31 @@ export function createProofs(options: ProofsOptions): Proofs {
       const since = replicated.read(
         ({ data }, at) => versionAt(data, key, at.data)?.modRevision ?? at.data,
       );
-      const caller: Caller = { key, since, taken: [] };
-      take(caller);
+      const caller: Caller = { key, since, candidates: [] };
+      collectProof(caller);
       callers.add(caller);
       try {
         for (;;) {
-          const proof = await signed(caller);
+          const proof = await findSignedProof(caller);
           if (proof !== null) return proof;
           const waitedMs = Math.round(nowMs() - sinceMs);
-          if (waitedMs >= msMax) throw unsigned(waitedMs, replicated.isBuildingTree());
+          if (waitedMs >= msMax) throw unsignedError(waitedMs, replicated.isBuildingTree());
           await pause();
           check();
           // The tree of a restored state may be ready now, and no mark needs to follow it.
-          if (caller.taken.length === 0) take(caller);
+          if (caller.candidates.length === 0) collectProof(caller);
         }
       } finally {
         callers.delete(caller);
       }
     },
     onStateHashed() {
-      for (const caller of callers) take(caller);
+      for (const caller of callers) collectProof(caller);
     },
   };
 }
 
-function unsigned(waitedMs: number, isBuildingTree: boolean): ProofError {
+function unsignedError(waitedMs: number, isBuildingTree: boolean): ProofError {
   const message = isBuildingTree
     ? `this member is still building its Merkle tree after ${waitedMs} ms: try again later, or ask another member`
     : `no quorum of the members has signed the state within ${waitedMs} ms`;

@@ -8,7 +8,7 @@
  * the signatures and the roster.
  */
 import { z } from "zod";
-import { certifiedShape, position, someBytes, word } from "./certified.ts";
+import { bytesSchema, certifiedShape, hashSchema, positiveIntSchema } from "./certified.ts";
 
 /** RFC 9162 paths grow by one hash as the log doubles; an index is below 2^53. */
 const pathLengthMax = 53;
@@ -16,13 +16,13 @@ const pathLengthMax = 53;
 export const receiptSchema = z.strictObject({
   format: z.literal(1),
   ...certifiedShape,
-  index: position,
-  term: position,
+  index: positiveIntSchema,
+  term: positiveIntSchema,
   /** The entry's bytes, in the layout of consensus/state/entry.ts. */
-  entry: someBytes,
-  prevHash: word,
+  entry: bytesSchema,
+  prevHash: hashSchema,
   /** From the leaf to the root. */
-  path: z.array(word).max(pathLengthMax).readonly(),
+  path: z.array(hashSchema).max(pathLengthMax).readonly(),
 });
 
 export type Receipt = Readonly<z.infer<typeof receiptSchema>>;

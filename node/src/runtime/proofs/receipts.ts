@@ -2,10 +2,10 @@
 
 import type { Checkpoint, SignedCheckpoint } from "../../consensus/checkpoints/checkpoint.ts";
 import {
+  createSubtreeLookup,
   emptyFrontier,
-  pathOf,
+  inclusionPath,
   rootOfPath,
-  subtreesOf,
 } from "../../consensus/checkpoints/merkle.ts";
 import type { Entry } from "../../consensus/state/entry.ts";
 import type { Hash } from "../../consensus/state/ids.ts";
@@ -17,9 +17,9 @@ import { decodeOpenWrites, isWriteSet, type OpenWrite, withoutValues } from "../
 import { CallError } from "../calls/calls.ts";
 import { mayKnowAuthor } from "../calls/describe.ts";
 import type { MayRead } from "../service.ts";
-import { type Certificates, prefixed } from "./certificates.ts";
+import { type Certificates, toPrefixedHex } from "./certificates.ts";
 import type { Receipt } from "./receipt.ts";
-import { createSubtreeMemory, type SubtreeMemory } from "./subtrees.ts";
+import { createSubtreeCache, type SubtreeMemory } from "./subtrees.ts";
 
 export type ReceiptFault =
   /**
@@ -38,29 +38,29 @@ export type Receipts = {
 };
 
 export function createReceipts(replica: () => Replica, certificates: Certificates): Receipts {
-  const memory = createSubtreeMemory();
+  const cache = createSubtreeCache();
 
   return {
     async of(index, mayRead = () => true) {
-      requireKept(replica().log, index);
+      requireRetained(replica().log, index);
       const certificate = await certificates.newest();
       const { log, trees, setup } = replica();
       // The log may have been compacted meanwhile.
-      const entry = requireKept(log, index);
+      const entry = requireRetained(log, index);
       if (certificate === null || entry === null || index > certificate.checkpoint.index) {
-        throw notYet(index, certificate?.checkpoint.index ?? 0);
+        throw notCertifiedError(index, certificate?.checkpoint.index ?? 0);
       }
-      requireKnown(entry, mayRead);
+      requireLeaseAccess(entry, mayRead);
       const { checkpoint } = certificate;
-      const path = provingPath({ log, trees, setup }, entry, checkpoint, memory);
+      const path = buildMerklePath({ log, trees, setup }, entry, checkpoint, cache);
       return {
         format: 1,
         index,
         term: entry.term,
-        entry: prefixed(Buffer.from(shownOf(entry, mayRead)).toString("hex")),
-        prevHash: prefixed(hashBefore(log, index)),
-        path: path.map(prefixed),
-        ...certificates.shown(certificate),
+        entry: toPrefixedHex(Buffer.from(redactEntry(entry, mayRead)).toString("hex")),
+        prevHash: toPrefixedHex(hashBefore(log, index)),
+        path: path.map(toPrefixedHex),
+        ...certificates.format(certificate),
       };
     },
   };
@@ -70,14 +70,14 @@ export function createReceipts(replica: () => Replica, certificates: Certificate
  * Writes to leases are part of the hashed bytes, so they cannot be left out.
  * @throws CallError command.denied
  */
-function requireKnown({ index, body }: Entry, mayRead: MayRead): void {
+function requireLeaseAccess({ index, body }: Entry, mayRead: MayRead): void {
   if (body.kind !== "command" || mayRead(leasePrefix, "system")) return;
-  if (!(decodeOpenWrites(body.payload) ?? []).some(tellsLease)) return;
-  const reason = `permission denied: entry ${index} tells of leases, which users may know`;
+  if (!(decodeOpenWrites(body.payload) ?? []).some(revealsLease)) return;
+  const reason = `permission denied: entry ${index} reveals leases, which only users may see`;
   throw new CallError({ code: "command.denied", reason }, reason);
 }
 
-function tellsLease(write: OpenWrite): boolean {
+function revealsLease(write: OpenWrite): boolean {
   if (write.kind === "compact" || write.kind === "author") return false;
   const key = write.kind === "put" ? write.key : write.from;
   const hasLease = write.kind === "put" && write.lease !== "";
@@ -85,7 +85,7 @@ function tellsLease(write: OpenWrite): boolean {
 }
 
 /** The entry with the values that the caller may read. Its hash is the same without the others. */
-function shownOf({ body, bytes }: Entry, mayRead: MayRead): Uint8Array {
+function redactEntry({ body, bytes }: Entry, mayRead: MayRead): Uint8Array {
   if (body.kind !== "command" || !isWriteSet(body.payload)) return bytes;
   const head = bytes.subarray(0, bytes.length - body.payload.length);
   const writes = decodeOpenWrites(body.payload) ?? [];
@@ -105,35 +105,35 @@ export function ownCheckpoints({ certification, setup }: Replica): readonly Sign
 }
 
 /** @returns null when the log does not reach that far. @throws ReceiptError receipt.compacted */
-function requireKept(log: Log, index: number): Entry | null {
+function requireRetained(log: Log, index: number): Entry | null {
   if (index > log.before.index) return entryAt(log, index) ?? null;
   const firstIndex = log.before.index + 1;
   throw new ReceiptError(
     { code: "receipt.compacted", firstIndex },
-    `entry ${index} lives on in the snapshot alone: expected an index from ${firstIndex} on`,
+    `entry ${index} has been compacted into the snapshot: expected an index from ${firstIndex} on`,
   );
 }
 
-function notYet(index: number, certifiedIndex: number): ReceiptError {
-  const known =
+function notCertifiedError(index: number, certifiedIndex: number): ReceiptError {
+  const coverage =
     certifiedIndex === 0 ? "none yet" : `the newest covers entries 1 to ${certifiedIndex}`;
   return new ReceiptError(
     { code: "receipt.notYet", certifiedIndex },
-    `entry ${index} is not under a checkpoint that a quorum signed: ${known}`,
+    `entry ${index} is not under a checkpoint that a quorum signed: ${coverage}`,
   );
 }
 
-function provingPath(
+function buildMerklePath(
   { log, trees, setup }: Pick<Replica, "log" | "trees" | "setup">,
   { index, hash: entryHash }: Entry,
   { index: size, logRoot }: Checkpoint,
-  memory: SubtreeMemory,
+  cache: SubtreeMemory,
 ): readonly Hash[] {
   const { treeHash } = setup;
   const [before = emptyFrontier] = trees;
-  memory.forget(before.size);
-  const subtreeAt = subtreesOf(before, (at) => hashAt(log, at), treeHash, memory.remember);
-  const path = pathOf({ index, size }, subtreeAt, treeHash);
+  cache.forget(before.size);
+  const subtreeAt = createSubtreeLookup(before, (at) => hashAt(log, at), treeHash, cache.remember);
+  const path = inclusionPath({ index, size }, subtreeAt, treeHash);
   const root = rootOfPath({ index, size, entryHash }, path, treeHash);
   if (root === logRoot) return path;
   throw new Error(`a quorum signed the root ${logRoot} at index ${size}, this log's is ${root}`);

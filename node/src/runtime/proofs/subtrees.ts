@@ -5,11 +5,11 @@
  * Invariant: only subtrees of committed entries are requested, so none ever changes.
  */
 
-import type { Remember } from "../../consensus/checkpoints/merkle.ts";
+import type { SubtreeCache } from "../../consensus/checkpoints/merkle.ts";
 import type { Hash } from "../../consensus/state/ids.ts";
 
 export type SubtreeMemory = {
-  readonly remember: Remember;
+  readonly remember: SubtreeCache;
   /** Forgets subtrees that begin before leaf `start`, because the log now begins there. */
   forget(start: number): void;
   /** The number of cached hashes: at most one for every 16 leaves since the last `forget`. */
@@ -19,34 +19,34 @@ export type SubtreeMemory = {
 /** For smaller subtrees, hashing the leaves again costs less than the memory. */
 const widthMin = 32;
 
-export function createSubtreeMemory(): SubtreeMemory {
+export function createSubtreeCache(): SubtreeMemory {
   /** By width, then by first leaf. */
-  const held = new Map<number, Map<number, Hash>>();
+  const cache = new Map<number, Map<number, Hash>>();
   let firstLeaf = 0;
 
-  function subtreesOf(width: number): Map<number, Hash> {
-    const known = held.get(width);
-    if (known !== undefined) return known;
+  function getSubtrees(width: number): Map<number, Hash> {
+    const cached = cache.get(width);
+    if (cached !== undefined) return cached;
     const none = new Map<number, Hash>();
-    held.set(width, none);
+    cache.set(width, none);
     return none;
   }
 
   return {
     remember(start, width, make) {
       if (width < widthMin || start < firstLeaf) return make();
-      const ofWidth = subtreesOf(width);
-      const known = ofWidth.get(start) ?? make();
-      ofWidth.set(start, known);
-      return known;
+      const ofWidth = getSubtrees(width);
+      const cached = ofWidth.get(start) ?? make();
+      ofWidth.set(start, cached);
+      return cached;
     },
     forget(start) {
       if (start === firstLeaf) return;
       firstLeaf = start;
-      for (const ofWidth of held.values()) {
+      for (const ofWidth of cache.values()) {
         for (const first of ofWidth.keys()) if (first < start) ofWidth.delete(first);
       }
     },
-    size: () => [...held.values()].reduce((sum, { size }) => sum + size, 0),
+    size: () => [...cache.values()].reduce((sum, { size }) => sum + size, 0),
   };
 }

@@ -3,7 +3,7 @@
  *
  * The first view is only the starting point, so a restarted node does not report old events as news.
  */
-import type { MandateBegun, Mandates } from "../contract/mandates.ts";
+import type { MandateStart, Mandates } from "../contract/mandates.ts";
 import { listNames, type MemberNames } from "../contract/memberNames.ts";
 import type { ChainView, MemberRecord } from "../ports.ts";
 import type { ElectionLine, ElectionLog } from "./electionLog.ts";
@@ -82,33 +82,35 @@ function describeLeaders(
   { view: now }: ChainView,
   { names, mandates }: ClusterChangesOptions,
 ): readonly ElectionLine[] {
-  const begun = mandates
+  const started = mandates
     .latest()
     .filter(({ mandate }) => mandate > before.mandate && mandate <= now.mandate);
-  const lines = begun.toReversed().flatMap((one) => describeMandate(one) ?? []);
+  const lines = started.toReversed().flatMap((one) => describeMandate(one) ?? []);
   if (lines.length > 0 || now.leader === before.leader || now.leader === null) return lines;
-  const how =
+  const explanation =
     now.mandate > before.mandate
       ? "the RPC endpoint did not return the votes and the transaction"
       : `a reorganisation of the chain took back mandate ${before.mandate}`;
   const leaderName = names.ofWallet(now.leader);
   const fields = { mandate: now.mandate, leaderName };
-  return [{ event: "new-leader", message: `${leaderName} is the new leader: ${how}`, fields }];
+  return [
+    { event: "new-leader", message: `${leaderName} is the new leader: ${explanation}`, fields },
+  ];
 }
 
 /** @returns null for a change of members, in which the leader goes on serving */
-function describeMandate(begun: MandateBegun): ElectionLine | null {
-  const { mandate, leaderName, voterNames, transaction } = begun;
-  const what = describeReason(begun);
-  if (what === null) return null;
+function describeMandate(started: MandateStart): ElectionLine | null {
+  const { mandate, leaderName, voterNames, transaction } = started;
+  const description = describeReason(started);
+  if (description === null) return null;
   return {
     event: "new-leader",
-    message: `${leaderName} is ${what}, in transaction ${transaction}`,
+    message: `${leaderName} is ${description}, in transaction ${transaction}`,
     fields: { mandate, leaderName, voterNames, transaction },
   };
 }
 
-function describeReason({ reason, voterNames }: MandateBegun): string | null {
+function describeReason({ reason, voterNames }: MandateStart): string | null {
   switch (reason) {
     case "genesis":
       return "the first leader: named by the contract when the last founding member registered";

@@ -11,10 +11,10 @@ type Names = Pick<MemberNames, "ofWallet">;
 export function describeDamagedDisks(replica: Replica, names: Names): string | null {
   const disks = findBlockingDisks(replica);
   if (disks.length === 0) return null;
-  const whose = listNames(disks.map(({ member }) => names.ofWallet(member)));
+  const memberNames = listNames(disks.map(({ member }) => names.ofWallet(member)));
   const ids = disks.map(({ damageId }) => damageId).join(",");
   return (
-    `an operator: data was lost on the disk of ${whose}, so a cold start may lose acknowledged writes. ` +
+    `an operator: data was lost on the disk of ${memberNames}, so a cold start may lose acknowledged writes. ` +
     "Bring back intact disks and any missing member. To accept the loss instead, restart the " +
     `damaged members with ACCEPT_DATA_LOSS=${ids}`
   );

@@ -1,8 +1,8 @@
 /**
- * The parts outside the node that it depends on: which are away, since when, and what that affects.
+ * The node's external dependencies: which are unreachable, since when, and what that affects.
  *
- * The code that uses a part notes how each attempt ended. A part that is seldom used has a probe as well. Probes run only
- * while somebody asks, so an idle node spends nothing on them.
+ * The code that uses a dependency records how each attempt ended. One that is seldom used has a probe as well. Probes
+ * run only while somebody reads the status, so an idle node spends nothing on them.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { NoteProblem } from "../../framework/atMember.ts";
@@ -13,11 +13,11 @@ export type Outage = {
   readonly part: string;
   readonly since: string;
   readonly reason: string;
-  /** What does not work while the part is away. */
+  /** What does not work while the dependency is unreachable. */
   readonly affects: string;
 };
 
-export type PartStatus = Omit<Outage, "reason"> & {
+export type DependencyStatus = Omit<Outage, "reason"> & {
   readonly ok: boolean;
   /** When the last attempt ended. */
   readonly checked: string;
@@ -25,14 +25,14 @@ export type PartStatus = Omit<Outage, "reason"> & {
 };
 
 export type Dependencies = {
-  /** The part is listed from the first note on. */
+  /** The dependency is listed once its first outcome is recorded. */
   add(part: string, affects: string): NoteProblem;
-  /** @param probe uses a part, which notes the outcome */
+  /** @param probe uses a dependency, which records the outcome */
   addProbe(probe: () => Promise<unknown>): void;
   /** As known now. It is cheap enough for every call. */
   away(): readonly Outage[];
   /** Waits a moment for the probes. */
-  all(): Promise<readonly PartStatus[]>;
+  all(): Promise<readonly DependencyStatus[]>;
 };
 
 const probeEveryMs = 10_000;
@@ -41,27 +41,34 @@ const probeWaitMs = 500;
 const reasonLengthMax = 300;
 
 export function createDependencies(count: Count, wallMs = Date.now): Dependencies {
-  const parts = new Map<string, PartStatus>();
+  const statuses = new Map<string, DependencyStatus>();
   const probes: (() => Promise<unknown>)[] = [];
   let away: readonly Outage[] = [];
   let probedMs = Number.NEGATIVE_INFINITY;
   let probing: Promise<unknown> | null = null;
 
-  function note(part: string, affects: string, problem: string | null): void {
-    const before = parts.get(part);
+  function recordOutcome(part: string, affects: string, problem: string | null): void {
+    const before = statuses.get(part);
     const ok = problem === null;
     const checked = new Date(wallMs()).toISOString();
     const since = before?.ok === ok ? before.since : checked;
-    const now = { part, ok, since, checked, affects, ...(ok ? {} : { reason: shown(problem) }) };
-    parts.set(part, now);
+    const now = {
+      part,
+      ok,
+      since,
+      checked,
+      affects,
+      ...(ok ? {} : { reason: sanitizeReason(problem) }),
+    };
+    statuses.set(part, now);
     if (before !== undefined) addToMetrics(before, -1);
     addToMetrics(now, 1);
-    away = [...parts.values()].flatMap(({ part, since, reason, affects }) =>
+    away = [...statuses.values()].flatMap(({ part, since, reason, affects }) =>
       reason === undefined ? [] : { part, since, reason, affects },
     );
   }
 
-  function addToMetrics({ part, affects, ok, since }: PartStatus, sign: 1 | -1): void {
+  function addToMetrics({ part, affects, ok, since }: DependencyStatus, sign: 1 | -1): void {
     const by = ok ? 0 : sign;
     count("part_away", { part, affects }, by);
     count("part_away_since_seconds", { part }, by * Math.floor(Date.parse(since) / 1_000));
@@ -76,7 +83,7 @@ export function createDependencies(count: Count, wallMs = Date.now): Dependencie
   }
 
   return {
-    add: (part, affects) => (problem) => note(part, affects, problem),
+    add: (part, affects) => (problem) => recordOutcome(part, affects, problem),
     addProbe: (probe) => void probes.push(probe),
     away() {
       probeIfDue();
@@ -85,13 +92,13 @@ export function createDependencies(count: Count, wallMs = Date.now): Dependencie
     async all() {
       probeIfDue();
       if (probing !== null) await Promise.race([probing, pause(probeWaitMs, null, { ref: false })]);
-      return [...parts.values()];
+      return [...statuses.values()];
     },
   };
 }
 
 /** Anyone may read it, and libraries put URLs with their passwords into errors. */
-function shown(problem: string): string {
+function sanitizeReason(problem: string): string {
   const reason = problem.replaceAll(/:\/\/[^/\s]*@/g, "://");
   return reason.slice(0, reasonLengthMax).toWellFormed();
 }

@@ -1,4 +1,4 @@
-/** Puts the core's notes about this member's own part in an election into plain words. */
+/** Turns the core's notes about this member's own part in an election into log messages. */
 import type { Note } from "../../consensus/effect.ts";
 import type { MemberNames } from "../contract/memberNames.ts";
 import type { ElectionLine } from "./electionLog.ts";

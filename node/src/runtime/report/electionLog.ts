@@ -1,4 +1,4 @@
-/** The story of elections as this member sees it: one plain log line for each event. The latest are kept. */
+/** The history of elections as this member sees it: one plain log line for each event. The latest are kept. */
 import type { Log } from "../ports.ts";
 
 export type ElectionEvent = {
@@ -20,15 +20,15 @@ export type ElectionLog = {
   latest(): readonly ElectionEvent[];
 };
 
-const keptMax = 32;
+const eventsMax = 32;
 
 export function createElectionLog(log: Log, wallMs: () => number): ElectionLog {
-  let kept: readonly ElectionEvent[] = [];
+  let events: readonly ElectionEvent[] = [];
   return {
     write({ event, message, fields }) {
-      kept = [...kept, { timeMs: wallMs(), event, message }].slice(-keptMax);
+      events = [...events, { timeMs: wallMs(), event, message }].slice(-eventsMax);
       log.info({ election: event, ...fields }, message);
     },
-    latest: () => kept,
+    latest: () => events,
   };
 }

@@ -4,29 +4,31 @@ import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { ChainView } from "../ports.ts";
-import type { ContractSaid, LiveReport, PeerLink, Unanchored } from "../service.ts";
+import type { ContractSummary, LiveReport, PeerLink, Unanchored } from "../service.ts";
 import { memberStatuses, peerStatuses } from "./memberReport.ts";
-import { healthOf, statusOf } from "./report.ts";
+import { getHealth, getNodeStatus } from "./report.ts";
 
-type Absent = {
+type NullableField = {
   [Name in keyof LiveReport]: null extends LiveReport[Name] ? Name : never;
 }[keyof LiveReport];
 
-const whyAbsent: Readonly<Record<Absent, string>> = {
+const absenceReasons: Readonly<Record<NullableField, string>> = {
   members: "the contract has not been read yet",
   peers: "the channels to the others are not open yet",
   contract: "it has not been read yet",
-  writesPerSecond: "they are counted from one look to the next, at most five seconds later",
+  writesPerSecond: "the rate needs two requests at most five seconds apart",
   unanchored: "this node has not caught up with the others yet",
   loopDelayMs: "it has not been measured yet",
-  calls: "nothing bounds them, and nobody counts",
+  calls: "they are neither limited nor counted",
 };
 
 /** The reason for each part that is null. */
-export function reasonsIn(report: LiveReport): Readonly<Partial<Record<Absent, string>>> {
-  const names = Object.keys(whyAbsent) as Absent[];
+export function explainNullFields(
+  report: LiveReport,
+): Readonly<Partial<Record<NullableField, string>>> {
+  const names = Object.keys(absenceReasons) as NullableField[];
   const absent = names.filter((name) => report[name] === null);
-  return Object.fromEntries(absent.map((name) => [name, whyAbsent[name]]));
+  return Object.fromEntries(absent.map((name) => [name, absenceReasons[name]]));
 }
 
 export type LiveOptions = {
@@ -37,7 +39,7 @@ export type LiveOptions = {
 };
 
 /** @returns a function that makes the report; all callers get the same rate of writes */
-export function createLive({
+export function createLiveReporter({
   nodeState,
   nowMs,
   wallMs,
@@ -49,28 +51,28 @@ export function createLive({
     const view = nodeState.member?.chainView()?.view ?? null;
     return {
       timeMs: wallMs(),
-      status: statusOf(nodeState, nowMs()),
-      health: healthOf(nodeState, nowMs()),
+      status: getNodeStatus(nodeState, nowMs()),
+      health: getHealth(nodeState, nowMs()),
       members: memberStatuses(nodeState, nowMs()),
-      peers: peerStatuses(nodeState)?.map(linkOf) ?? null,
-      contract: view === null ? null : saidBy(view),
+      peers: peerStatuses(nodeState)?.map(toPeerLink) ?? null,
+      contract: view === null ? null : summarizeContract(view),
       mandates: nodeState.mandates?.latest() ?? [],
       electionEvents: nodeState.elections?.latest() ?? [],
       writesPerSecond: replica?.status === "normal" ? writesPerSecond(replica) : null,
-      unanchored: replica?.status === "normal" ? unanchored(replica, view, wallMs()) : null,
+      unanchored: replica?.status === "normal" ? measureUnanchored(replica, view, wallMs()) : null,
       loopDelayMs: loopDelayMs(),
       calls: null,
     };
   };
 }
 
-function linkOf({ name, wallet, connected, roundTripMs, lastHeardMs }: PeerLink): PeerLink {
+function toPeerLink({ name, wallet, connected, roundTripMs, lastHeardMs }: PeerLink): PeerLink {
   return { name, wallet, connected, roundTripMs, lastHeardMs };
 }
 
-function saidBy({ view, members }: ChainView): ContractSaid {
-  const slots = (are: "departing" | "revoked") =>
-    members.filter((member) => member[are]).map(({ slot }) => slot);
+function summarizeContract({ view, members }: ChainView): ContractSummary {
+  const slots = (flag: "departing" | "revoked") =>
+    members.filter((member) => member[flag]).map(({ slot }) => slot);
   return {
     leader: members.find(({ id }) => id === view.leader)?.slot ?? null,
     departing: slots("departing"),
@@ -79,7 +81,7 @@ function saidBy({ view, members }: ChainView): ContractSaid {
   };
 }
 
-/** In a shorter span the count says little. After a longer one, nobody was looking. */
+/** A shorter span gives a noisy rate. A longer one means that nobody was polling. */
 const [spanMsMin, spanMsMax] = [500, 5_000];
 
 function createRate(nowMs: () => number): (replica: Replica) => number | null {
@@ -92,13 +94,13 @@ function createRate(nowMs: () => number): (replica: Replica) => number | null {
     rate =
       since === null || spanMs > spanMsMax
         ? null
-        : (commandsAfter(replica, since.index) * 1_000) / spanMs;
+        : (countCommandsAfter(replica, since.index) * 1_000) / spanMs;
     since = now;
     return rate;
   };
 }
 
-function commandsAfter({ log, commitIndex }: Replica, from: number): number {
+function countCommandsAfter({ log, commitIndex }: Replica, from: number): number {
   let commands = 0;
   for (let index = from + 1; index <= commitIndex; index += 1) {
     // Nearly all entries that are compacted by now were commands.
@@ -108,7 +110,7 @@ function commandsAfter({ log, commitIndex }: Replica, from: number): number {
   return commands;
 }
 
-function unanchored(
+function measureUnanchored(
   { log, commitIndex }: Replica,
   view: ChainView | null,
   wallMs: number,

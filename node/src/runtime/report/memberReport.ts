@@ -1,9 +1,9 @@
 /** A node's report on each member, as far as it has heard from it and verified it. */
 import type { BootKey, MemberId } from "../../consensus/state/ids.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
-import { leadingOf, type Peer, type Replica } from "../../consensus/state/replica.ts";
+import { asLeader, type Peer, type Replica } from "../../consensus/state/replica.ts";
 import type { Verdict } from "../attestation.ts";
-import { servingLeader } from "../calls/leading.ts";
+import { servingLeaderId } from "../calls/leading.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { MemberRecord } from "../ports.ts";
 import type { MemberStatus, PeerStatus } from "../service.ts";
@@ -17,14 +17,14 @@ export function memberStatuses(
   const view = member?.chainView()?.view ?? null;
   if (member === null || view === null) return null;
   const replica = member.runner.replica();
-  const verdictOf = (bootKey: BootKey) => verdicts?.of(bootKey) ?? null;
+  const findVerdict = (bootKey: BootKey) => verdicts?.of(bootKey) ?? null;
   const row = (record: MemberRecord, pending: boolean) =>
     memberStatus(replica, {
       record,
       name: names.ofToken(record.tokenId),
       pending,
       nowMs,
-      verdictOf,
+      verdictOf: findVerdict,
     });
   return [
     ...view.members.map((record) => row(record, false)),
@@ -55,17 +55,17 @@ export function attestedCounts(
   nodeState: NodeState,
   nowMs: number,
 ): { readonly attested: number; readonly refused: number } | null {
-  const known = memberStatuses(nodeState, nowMs);
-  if (known === null) return null;
-  const attested = known.filter(
+  const listed = memberStatuses(nodeState, nowMs);
+  if (listed === null) return null;
+  const attested = listed.filter(
     ({ role, attestation }) =>
       role !== "pending" && (attestation === "verified" || attestation === "self"),
   );
-  const refused = known.filter(({ attestation }) => attestation === "refused");
+  const refused = listed.filter(({ attestation }) => attestation === "refused");
   return { attested: attested.length, refused: refused.length };
 }
 
-type Row = {
+type MemberStatusInput = {
   readonly record: MemberRecord;
   readonly name: string;
   readonly pending: boolean;
@@ -75,16 +75,16 @@ type Row = {
 
 function memberStatus(
   replica: Replica,
-  { record, name, pending, nowMs, verdictOf }: Row,
+  { record, name, pending, nowMs, verdictOf: findVerdict }: MemberStatusInput,
 ): MemberStatus {
   const { setup, membership, view, log } = replica;
   const isSelf = record.id === setup.self.member;
-  const peer = lastHeard(replica, record.id);
-  const speaking = view === null ? undefined : validBoot(membership, view.roster, record.id);
-  const bootKey = speaking ?? record.bootKey;
-  const last = isSelf ? log.last.index : matchOf(replica, record.id, peer);
+  const peer = findLastHeardBoot(replica, record.id);
+  const currentBootKey = view === null ? undefined : validBoot(membership, view.roster, record.id);
+  const bootKey = currentBootKey ?? record.bootKey;
+  const last = isSelf ? log.last.index : findMatchIndex(replica, record.id, peer);
   const status = isSelf ? replica.status : (peer?.report?.status ?? null);
-  const leads = servingLeader(replica) === record.id;
+  const leads = servingLeaderId(replica) === record.id;
   return {
     name,
     slot: record.slot,
@@ -96,11 +96,11 @@ function memberStatus(
     role: pending ? "pending" : leads ? "leader" : status === "normal" ? "follower" : status,
     lastHeardMs: isSelf ? 0 : heardAgoMs(replica, peer),
     lagEntries: last === null ? null : Math.max(0, replica.commitIndex - last),
-    ...(isSelf ? { attestation: "self" } : attestationOf(verdictOf(bootKey), nowMs)),
+    ...(isSelf ? { attestation: "self" } : describeAttestation(findVerdict(bootKey), nowMs)),
   };
 }
 
-function attestationOf(
+function describeAttestation(
   verdict: Verdict | null,
   nowMs: number,
 ): Pick<MemberStatus, "attestation" | "attested"> {
@@ -120,7 +120,7 @@ function heardAgoMs({ awakeMs }: Replica, peer: Peer | null): number | null {
   return peer === null ? null : Math.round(awakeMs - peer.heardAwakeMs);
 }
 
-function lastHeard({ peers }: Replica, id: MemberId): Peer | null {
+function findLastHeardBoot({ peers }: Replica, id: MemberId): Peer | null {
   const boots = [...peers.values()].filter(({ boot }) => boot.member === id);
   return boots.reduce<Peer | null>(
     (latest, peer) => (latest === null || peer.heardAwakeMs > latest.heardAwakeMs ? peer : latest),
@@ -129,10 +129,10 @@ function lastHeard({ peers }: Replica, id: MemberId): Peer | null {
 }
 
 /** A leader knows its followers' match index. Other nodes use the last report. */
-function matchOf(replica: Replica, id: MemberId, peer: Peer | null): number | null {
-  const known = [...(leadingOf(replica)?.progress.values() ?? [])].filter(
+function findMatchIndex(replica: Replica, id: MemberId, peer: Peer | null): number | null {
+  const listed = [...(asLeader(replica)?.progress.values() ?? [])].filter(
     ({ boot }) => boot.member === id,
   );
-  if (known.length > 0) return Math.max(...known.map(({ matchIndex }) => matchIndex));
+  if (listed.length > 0) return Math.max(...listed.map(({ matchIndex }) => matchIndex));
   return peer?.report?.last.index ?? null;
 }

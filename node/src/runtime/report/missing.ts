@@ -1,5 +1,5 @@
 /** Which members a node without a leader waits for, and what an operator can do about it. */
-import { heardLately } from "../../consensus/leadership/peers.ts";
+import { recentlyHeard } from "../../consensus/leadership/peers.ts";
 import { isSilentFor } from "../../consensus/leadership/removals.ts";
 import type { ContractView } from "../../consensus/state/contractView.ts";
 import { quorumSize } from "../../consensus/state/quorum.ts";
@@ -14,7 +14,7 @@ import type { ChainView } from "../ports.ts";
 const goneForGoodAfterMs = 60_000;
 
 /** @returns null when the present members can have a leader without anyone or anything else */
-export function describeMissing(
+export function describeMissingMembers(
   replica: Replica,
   { view, members }: ChainView,
   names: Pick<MemberNames, "ofToken">,
@@ -25,9 +25,9 @@ export function describeMissing(
     return `others to register: the cluster begins with ${view.genesisSize} members, and has ${length}`;
   }
   // The same time span as for requesting a cold start.
-  const here = heardLately(replica, view.roster, setup.suspectAfterMs * 2);
-  const missing = members.filter(({ id }) => here.every(({ boot }) => boot.member !== id));
-  const normal = here.filter(({ status }) => status === "normal").length;
+  const present = recentlyHeard(replica, view.roster, setup.suspectAfterMs * 2);
+  const missing = members.filter(({ id }) => present.every(({ boot }) => boot.member !== id));
+  const normal = present.filter(({ status }) => status === "normal").length;
   const quorum = quorumSize(length);
   if (missing.length === 0 || normal >= quorum) {
     if (!view.confirmed) return describeUnconfirmed(replica, view);
@@ -38,13 +38,15 @@ export function describeMissing(
       "for the members' disks. If this lasts, check /health there"
     );
   }
-  const whom = listNames(
+  const missingNames = listNames(
     missing.map(({ tokenId, endpoint }) => `${names.ofToken(tokenId)} (${endpoint})`),
   );
-  if (here.length < quorum) return `${whom}: of ${length} members, ${quorum} have to be in touch`;
-  if (normal + missing.length >= quorum) return `${whom}: too many of the others have restarted`;
+  if (present.length < quorum)
+    return `${missingNames}: of ${length} members, ${quorum} have to be in touch`;
+  if (normal + missing.length >= quorum)
+    return `${missingNames}: too many of the others have restarted`;
   if (setup.coldStart === "majority") return null;
-  const restarted = `${whom}: a majority has restarted, so all members have to be back`;
+  const restarted = `${missingNames}: a majority has restarted, so all members have to be back`;
   if (!missing.some(({ id }) => isSilentFor(replica, id, goneForGoodAfterMs))) return restarted;
   return (
     `${restarted}; if one is gone for good, start the others again with COLD_START=majority ` +

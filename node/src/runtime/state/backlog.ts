@@ -6,7 +6,7 @@
  */
 import type { Snapshot } from "../../consensus/state/snapshot.ts";
 import type { Steps } from "../../store/steps.ts";
-import { inTurns, type Tell } from "../lib/inTurns.ts";
+import { type ProgressCallback, runInTurns } from "../lib/inTurns.ts";
 
 /** Does as much of the work as one turn allows. @returns whether it is finished */
 export type Work = () => boolean;
@@ -23,9 +23,9 @@ export type Backlog = {
   /**
    * Reads a snapshot. It replaces one that is being read, and all work that waits.
    *
-   * @throws Error when the snapshot cannot be read, as a rejected promise
+   * Rejects when the snapshot cannot be read.
    */
-  restore(snapshot: Snapshot, tell?: Tell): Promise<void>;
+  restore(snapshot: Snapshot, onProgress?: ProgressCallback): Promise<void>;
   isEmpty(): boolean;
   /** The size of the entries that wait. */
   waitingBytes(): number;
@@ -38,25 +38,25 @@ export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
   let waiting: Queue | null = null;
   let waitingBytes = 0;
 
-  function catchUp(after: Queue): void {
-    const [next] = after;
-    if (waiting !== after) return;
+  function catchUp(queue: Queue): void {
+    const [next] = queue;
+    if (waiting !== queue) return;
     if (next === undefined) {
       waiting = null;
       return;
     }
     if (next.work()) {
-      after.shift();
+      queue.shift();
       waitingBytes -= next.bytes;
     }
-    setImmediate(catchUp, after);
+    setImmediate(catchUp, queue);
   }
 
   function* tryReading(snapshot: Snapshot): Steps<{ readonly error: unknown } | null> {
     try {
       if (yield* read(snapshot)) return null;
-      const why = `the snapshot at index ${snapshot.at.index} cannot be read: is it a later version's?`;
-      return { error: new Error(why) };
+      const message = `the snapshot at index ${snapshot.at.index} cannot be read: is it a later version's?`;
+      return { error: new Error(message) };
     } catch (error) {
       return { error };
     }
@@ -72,21 +72,24 @@ export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
       waiting.push({ work, bytes });
       waitingBytes += bytes;
     },
-    restore(snapshot, tell) {
-      const after: Queue = [];
-      waiting = after;
+    restore(snapshot, onProgress) {
+      const queue: Queue = [];
+      waiting = queue;
       waitingBytes = 0;
       return new Promise((resolve, reject) => {
-        function take(failure: { readonly error: unknown } | null): void {
+        function onFinished(failure: { readonly error: unknown } | null): void {
           if (failure !== null) {
             reject(failure.error);
             return;
           }
           onRead(snapshot);
           resolve();
-          catchUp(after);
+          catchUp(queue);
         }
-        inTurns(tryReading(snapshot), take, { isWanted: () => waiting === after, tell });
+        runInTurns(tryReading(snapshot), onFinished, {
+          isWanted: () => waiting === queue,
+          tell: onProgress,
+        });
       });
     },
     isEmpty: () => waiting === null,

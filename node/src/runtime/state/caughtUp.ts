@@ -1,8 +1,8 @@
 /**
- * Decides when a boot may answer from its own state.
+ * Decides when a boot may serve reads from its own state.
  *
  * A boot is normal once the entry that names it is committed. But a long log is applied over many turns of the event
- * loop, and until then the state is older than what the member's previous boot answered from. That entry was appended
+ * loop, and until then the state is older than what the member's previous boot served. That entry was appended
  * after the previous boot ended, so the boot has caught up once it has applied the entry.
  */
 import type { Replica } from "../../consensus/state/replica.ts";

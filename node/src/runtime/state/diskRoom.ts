@@ -1,13 +1,12 @@
 /**
- * Finds out whether the members' disks are too full for more keys. That is so when the members with room are no
- * majority. A single full disk does not refuse writes: its member falls behind, and the others go on.
+ * Finds out whether the members' disks are too full for more keys. That is so when the members with room are not a majority. A single full disk does not refuse writes: its member falls behind, and the others go on.
  *
- * A member that does not answer counts as having room, because writes do not fail for lack of space without it.
+ * A member that does not respond counts as having room, because writes do not fail for lack of space without it.
  */
 import type { Boot } from "../../consensus/state/ids.ts";
 import type { Log } from "../ports.ts";
 
-export type DiskRoomOptions = {
+export type DiskSpaceMonitorOptions = {
   /** The other members of the roster. */
   readonly others: () => readonly Boot[];
   readonly hasOwnRoom: () => Promise<boolean>;
@@ -16,28 +15,28 @@ export type DiskRoomOptions = {
   readonly log: Pick<Log, "info" | "error">;
 };
 
-export type DiskRoom = {
-  /** The answer may be a moment old. Each call may start a new check, so an idle cluster makes none. */
+export type DiskSpaceMonitor = {
+  /** The result may be a moment old. Each call may start a new check, so an idle cluster makes none. */
   areFull(): boolean;
   sweep(): void;
 };
 
 const checkEveryMs = 500;
 
-export function createDiskRoom(options: DiskRoomOptions): DiskRoom {
+export function createDiskSpaceMonitor(options: DiskSpaceMonitorOptions): DiskSpaceMonitor {
   const { nowMs, log } = options;
   let areFull = false;
-  let isAsked = false;
+  let isRequested = false;
   let nextCheckMs = Number.NEGATIVE_INFINITY;
 
   async function check(): Promise<void> {
-    const answers = await Promise.all([
+    const responses = await Promise.all([
       options.hasOwnRoom(),
       ...options.others().map(options.hasRoom),
     ]);
-    const full = answers.filter((hasRoom) => hasRoom === false).length;
+    const full = responses.filter((hasRoom) => hasRoom === false).length;
     const wereFull = areFull;
-    areFull = 2 * full >= answers.length;
+    areFull = 2 * full >= responses.length;
     nextCheckMs = nowMs() + checkEveryMs;
     if (areFull === wereFull) return;
     if (!areFull) log.info({}, "enough disks have room again");
@@ -46,12 +45,12 @@ export function createDiskRoom(options: DiskRoomOptions): DiskRoom {
 
   return {
     areFull() {
-      isAsked = true;
+      isRequested = true;
       return areFull;
     },
     sweep() {
-      if (!(isAsked || areFull) || nowMs() < nextCheckMs) return;
-      isAsked = false;
+      if (!(isRequested || areFull) || nowMs() < nextCheckMs) return;
+      isRequested = false;
       nextCheckMs = Number.POSITIVE_INFINITY;
       void check();
     },

@@ -9,7 +9,7 @@ import type { Propose, Ticket } from "../../consensus/input.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import type { CommandFault } from "../../stateMachine/outcome.ts";
 import type { Proposed, StateMachine } from "../../stateMachine/stateMachine.ts";
-import type { Place } from "../../stateMachine/transaction.ts";
+import type { EntryPosition } from "../../stateMachine/transaction.ts";
 import { finish, type Steps } from "../../store/steps.ts";
 import type { ProposedRequests } from "../intake.ts";
 import { clientMsMax } from "../lib/clientWork.ts";
@@ -32,48 +32,56 @@ export type Executor = (
   putBack?: PutBack,
 ) => Propose;
 
-type Begun = {
+type Execution = {
   readonly ticket: Ticket;
   /** It moves when the core appends an entry of its own between two turns. */
-  readonly place: { -readonly [Name in keyof Place]: Place[Name] };
+  readonly place: { -readonly [Name in keyof EntryPosition]: EntryPosition[Name] };
   readonly steps: Steps<Proposed>;
   /** Set until the value that the next step needs is loaded. */
   loading: Promise<void> | null;
 };
 
-const nothing = new Uint8Array();
+const emptyPayload = new Uint8Array();
 
 export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Executor {
   /** The request that was put back half done. It is dropped if another one comes first: its caller has given up. */
-  let paused: Begun | null = null;
+  let paused: Execution | null = null;
 
-  function begin({ ticket, payload }: ProposedRequests["commands"][number], place: Place): Begun {
-    const former = paused;
+  function startOrResume(
+    { ticket, payload }: ProposedRequests["commands"][number],
+    place: EntryPosition,
+  ): Execution {
+    const previous = paused;
     paused = null;
-    if (former?.ticket !== ticket || former.place.term !== place.term) {
+    if (previous?.ticket !== ticket || previous.place.term !== place.term) {
       return { ticket, place, steps: machine.proposeInSteps(payload, place), loading: null };
     }
-    Object.assign(former.place, place);
-    return former;
+    Object.assign(previous.place, place);
+    return previous;
   }
 
   return (requests, { leadership, log }, onDenied, putBack) => {
     if (leadership?.stage !== "active") {
       paused = null;
-      const declined = requests.commands.map(({ ticket }) => ({ ticket, payload: nothing }));
+      const declined = requests.commands.map(({ ticket }) => ({ ticket, payload: emptyPayload }));
       return { ...requests, commands: declined };
     }
     const commands: Propose["commands"][number][] = [];
     const endMs = performance.now() + turnMs;
-    const isOver = () => putBack !== undefined && performance.now() >= endMs;
+    const isTurnOver = () => putBack !== undefined && performance.now() >= endMs;
     let done = 0;
     for (const request of requests.commands) {
-      if (done > 0 && isOver()) break;
+      if (done > 0 && isTurnOver()) break;
       const index = log.last.index + 1 + commands.length;
-      const begun = begin(request, { index, term: leadership.term, timeMs: requests.wallMs });
-      const proposed = putBack === undefined ? finish(begun.steps) : advance(begun, isOver);
+      const execution = startOrResume(request, {
+        index,
+        term: leadership.term,
+        timeMs: requests.wallMs,
+      });
+      const proposed =
+        putBack === undefined ? finish(execution.steps) : advance(execution, isTurnOver);
       if (proposed === null) {
-        paused = begun;
+        paused = execution;
         break;
       }
       done += 1;
@@ -87,15 +95,15 @@ export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Exe
 }
 
 /** @returns null if the turn is over, or the request has to wait for the disk */
-function advance(begun: Begun, isOver: () => boolean): Proposed | null {
-  while (begun.loading === null) {
-    const next = begun.steps.next();
+function advance(execution: Execution, isTurnOver: () => boolean): Proposed | null {
+  while (execution.loading === null) {
+    const next = execution.steps.next();
     if (next.done === true) return next.value;
     if (next.value instanceof Promise) {
-      begun.loading = next.value.then(() => {
-        begun.loading = null;
+      execution.loading = next.value.then(() => {
+        execution.loading = null;
       });
-    } else if (isOver()) break;
+    } else if (isTurnOver()) break;
   }
   return null;
 }

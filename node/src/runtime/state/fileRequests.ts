@@ -1,5 +1,5 @@
 /**
- * What members ask each other about the store's files. These are service messages: earlier releases answer that they
+ * Requests between members about the store's files. These are service messages: earlier releases respond that they
  * have no such service. A request begins with its kind (1 byte):
  *
  * 1. a piece of a file: name, offset (6), length (4), hash. The response is 1 and the bytes, or 0.
@@ -9,9 +9,9 @@
  * Texts follow their length (4).
  */
 import type { Boot } from "../../consensus/state/ids.ts";
-import { bytesOf } from "../../store/bytes.ts";
+import { toBytes } from "../../store/bytes.ts";
 import {
-  isReadWhole,
+  isFullyRead,
   type Reader,
   reader,
   readNumber,
@@ -29,7 +29,7 @@ import type { Version } from "../../store/version.ts";
 import type { Peers } from "../ports.ts";
 import type { FetchPiece, FetchValues, StoreFiles } from "./storeFiles.ts";
 
-/** The node answers messages for this name itself. */
+/** The node handles messages for this name itself. */
 export const filesService = "dstack-cluster-files";
 
 const kinds = { piece: 1, values: 2, room: 3 } as const;
@@ -41,36 +41,36 @@ const valuesMsMax = 2_000;
 const roomMsMax = 1_000;
 
 /** @throws Error if the request is malformed */
-export async function answerFileRequest(
+export async function handleFileRequest(
   payload: Uint8Array,
   { files, data }: { readonly files: StoreFiles; readonly data: Keyspace },
 ): Promise<Uint8Array> {
   const from = reader(payload);
   const kind = readNumber(from, 1);
   if (kind === kinds.room) return Uint8Array.of((await files.hasRoom()) ? 1 : 0);
-  if (kind === kinds.values) return answerValues(readWanted(from, data), files);
+  if (kind === kinds.values) return encodeValues(readRequestedVersions(from, data), files);
   const name = readText(from);
   const [offset, length, hash] = [readNumber(from, 6), readNumber(from, 4), readText(from)];
-  if (kind !== kinds.piece || !isReadWhole(from)) throw new Error("expected a request for files");
+  if (kind !== kinds.piece || !isFullyRead(from)) throw new Error("expected a request for files");
   const piece = await files.readPiece({ name, offset, length, hash });
   return piece === null ? Uint8Array.of(0) : Buffer.concat([Uint8Array.of(1), piece]);
 }
 
-function readWanted(from: Reader, data: Keyspace): (Version | null)[] {
-  const wanted: (Version | null)[] = [];
-  while (!from.failed && !isReadWhole(from)) {
-    wanted.push(findVersion(data, bytesOf(readText(from)), readNumber(from, 6)));
+function readRequestedVersions(from: Reader, data: Keyspace): (Version | null)[] {
+  const requested: (Version | null)[] = [];
+  while (!from.failed && !isFullyRead(from)) {
+    requested.push(findVersion(data, toBytes(readText(from)), readNumber(from, 6)));
   }
   if (from.failed) throw new Error("expected a request for values");
-  return wanted;
+  return requested;
 }
 
-async function answerValues(wanted: readonly (Version | null)[], files: StoreFiles) {
+async function encodeValues(requested: readonly (Version | null)[], files: StoreFiles) {
   const read = new Map<Version, Uint8Array>();
-  const stored = wanted.filter((version) => version instanceof StoredVersion);
+  const stored = requested.filter((version) => version instanceof StoredVersion);
   await files.readValues(stored, (version, bytes) => read.set(version, Uint8Array.from(bytes)));
   const to = writer();
-  for (const version of wanted) {
+  for (const version of requested) {
     if (version instanceof StoredVersion) {
       const bytes = read.get(version) ?? new Uint8Array();
       writeNumber(to, bytes.length, 4);
@@ -83,7 +83,7 @@ async function answerValues(wanted: readonly (Version | null)[], files: StoreFil
 export type FileClient = {
   fetchPieceFrom(member: Boot): FetchPiece;
   readonly fetchValues: FetchValues;
-  /** @returns null if the member does not answer */
+  /** @returns null if the member does not respond */
   hasRoom(member: Boot): Promise<boolean | null>;
 };
 
@@ -92,7 +92,7 @@ export function createFileClient(
   peers: () => Peers | null,
   others: () => readonly Boot[],
 ): FileClient {
-  async function ask(member: Boot, request: Writer, msMax: number): Promise<Uint8Array | null> {
+  async function send(member: Boot, request: Writer, msMax: number): Promise<Uint8Array | null> {
     const payload = writtenSoFar(request);
     const response = await peers()
       ?.request(member, { kind: "service", service: filesService, payload }, msMax)
@@ -101,17 +101,17 @@ export function createFileClient(
   }
 
   /** @returns the versions that this member has not supplied */
-  async function askForValues(member: Boot, ...[versions, take]: Parameters<FetchValues>) {
+  async function fetchValuesFrom(member: Boot, ...[versions, take]: Parameters<FetchValues>) {
     const missing: StoredVersion[] = [];
     for (let next = 0; next < versions.length; ) {
-      const { request, asked } = encodeWanted(versions.slice(next));
-      const answer = await ask(member, request, valuesMsMax);
-      if (answer === null) return [...missing, ...versions.slice(next)];
-      const from = reader(answer);
+      const { request, asked } = encodeValuesRequest(versions.slice(next));
+      const body = await send(member, request, valuesMsMax);
+      if (body === null) return [...missing, ...versions.slice(next)];
+      const from = reader(body);
       for (const version of asked) {
         const length = readNumber(from, 4);
         from.at += length;
-        if (!take(version, answer.subarray(from.at - length, from.at))) missing.push(version);
+        if (!take(version, body.subarray(from.at - length, from.at))) missing.push(version);
       }
       next += asked.length;
     }
@@ -127,16 +127,16 @@ export function createFileClient(
         writeNumber(request, offset, 6);
         writeNumber(request, length, 4);
         writeText(request, hash);
-        const answer = await ask(member, request, pieceMsMax);
-        return answer?.[0] === 1 ? answer.subarray(1) : null;
+        const body = await send(member, request, pieceMsMax);
+        return body?.[0] === 1 ? body.subarray(1) : null;
       },
     async fetchValues(versions, take) {
       let missing = versions;
-      for (const member of others()) missing = await askForValues(member, missing, take);
+      for (const member of others()) missing = await fetchValuesFrom(member, missing, take);
     },
     async hasRoom(member) {
-      const answer = await ask(member, beginRequest("room"), roomMsMax);
-      return answer === null ? null : answer[0] === 1;
+      const body = await send(member, beginRequest("room"), roomMsMax);
+      return body === null ? null : body[0] === 1;
     },
   };
 }
@@ -147,7 +147,7 @@ function beginRequest(kind: keyof typeof kinds): Writer {
   return request;
 }
 
-function encodeWanted(versions: readonly StoredVersion[]) {
+function encodeValuesRequest(versions: readonly StoredVersion[]) {
   const request = beginRequest("values");
   const asked: StoredVersion[] = [];
   for (const version of versions) {

@@ -1,9 +1,9 @@
 /**
- * Answers keep-alives and questions for a lease's time at the leader, without a log entry (protocol.md 9.4).
+ * Handles keep-alive and time-to-live requests at the leader, without a log entry (protocol.md 9.4).
  *
  * The leader first renews the lease on its clock, and then confirms that it still leads in the same term. Any later
  * leader therefore starts after the renewal, and gives a short lease its full time. For a long lease it goes by the
- * stored record, so the answer also waits for a new record if the committed one does not cover the renewal.
+ * stored record, so the response also waits for a new record if the committed one does not cover the renewal.
  *
  * A call about a lease that is just being granted, revoked or expired goes through the log, which orders the two.
  */
@@ -11,31 +11,31 @@
 import type { Term } from "../../consensus/state/ids.ts";
 import type { EtcdCommand } from "../../stateMachine/etcd/commandNames.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
-import { leaseBytesOf } from "../../stateMachine/etcd/keyValues.ts";
+import { encodeLeaseId } from "../../stateMachine/etcd/keyValues.ts";
 import {
   isLong,
   isRenewalRecorded,
   readCheckpoint,
 } from "../../stateMachine/etcd/leaseCheckpoints.ts";
-import { listFewKeysOn, recordKeyOf } from "../../stateMachine/etcd/leases.ts";
+import { leaseRecordKey, listLeaseKeysIfFew } from "../../stateMachine/etcd/leases.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
 import { type Lookup, rightsOf } from "../../stateMachine/etcd/rights.ts";
 import * as schema from "../../stateMachine/etcd/schema.ts";
 import { decode, encodeText, MalformedError } from "../../stateMachine/etcd/wire.ts";
 import type { Request } from "../../stateMachine/request.ts";
-import { type Bytes, only } from "../../store/bytes.ts";
-import { bytesIn } from "../../store/codec.ts";
+import { type Bytes, singleKey } from "../../store/bytes.ts";
+import { encodeLatin1 } from "../../store/codec.ts";
 import { versionAt } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import type { CallSignal, ReadIndex } from "../calls/calls.ts";
 import { batched } from "../lib/batched.ts";
 import { coalesce } from "../lib/coalesce.ts";
-import type { Placed } from "../service.ts";
+import type { CommandResult } from "../service.ts";
 import type { LeaseClock } from "./leaseClock.ts";
 import type { Replicated } from "./replicated.ts";
 
 /** Executes a client's request at the leader. Rejects like a command or a linearizable read. */
-export type Execute = (request: Request, signal?: CallSignal) => Promise<Placed>;
+export type Execute = (request: Request, signal?: CallSignal) => Promise<CommandResult>;
 
 export type LeaseCallsOptions = {
   readonly clock: LeaseClock;
@@ -61,27 +61,27 @@ export function withLeaseCalls(options: LeaseCallsOptions): Execute {
     record: createRecorder(options.commit),
   };
 
-  async function answer(how: typeof keepAlive, request: Request, signal?: CallSignal) {
+  async function handle(handler: typeof keepAlive, request: Request, signal?: CallSignal) {
     // The command's handler gives the refusal for a request that is denied or malformed.
-    const placed = await how(context, request).catch((error: unknown) => {
+    const result = await handler(context, request).catch((error: unknown) => {
       if (error instanceof EtcdError || error instanceof MalformedError) return null;
       throw error;
     });
-    return placed ?? (await options.commit(request, signal));
+    return result ?? (await options.commit(request, signal));
   }
 
   return (request, signal) => {
-    if (request.service === "etcd/lease-keep-alive") return answer(keepAlive, request, signal);
-    if (request.service === "etcd/lease-time-to-live") return answer(timeToLive, request, signal);
+    if (request.service === "etcd/lease-keep-alive") return handle(keepAlive, request, signal);
+    if (request.service === "etcd/lease-time-to-live") return handle(timeToLive, request, signal);
     return options.commit(request, signal);
   };
 }
 
 /** @returns null if the call must go through the log */
-async function keepAlive(context: Context, { command }: Request): Promise<Placed | null> {
+async function keepAlive(context: Context, { command }: Request): Promise<CommandResult | null> {
   const { clock, read } = context;
-  const { ID } = decode(schema.leaseKeepAliveRequest, bytesIn(command));
-  const lease = leaseBytesOf(ID);
+  const { ID } = decode(schema.leaseKeepAliveRequest, encodeLatin1(command));
+  const lease = encodeLeaseId(ID);
   const ledTerm = context.ledTerm();
   if (ledTerm === null) return null;
   clock.enterTerm(ledTerm);
@@ -103,10 +103,13 @@ function isCovered(clock: LeaseClock, lookup: Lookup, lease: Bytes): boolean {
 }
 
 /** @returns null if the call must go through the log */
-async function timeToLive(context: Context, { caller, command }: Request): Promise<Placed | null> {
+async function timeToLive(
+  context: Context,
+  { caller, command }: Request,
+): Promise<CommandResult | null> {
   const { clock, read } = context;
-  const { ID, keys: isWithKeys } = decode(schema.leaseTimeToLiveRequest, bytesIn(command));
-  const lease = leaseBytesOf(ID);
+  const { ID, keys: isWithKeys } = decode(schema.leaseTimeToLiveRequest, encodeLatin1(command));
+  const lease = encodeLeaseId(ID);
   const { index, term } = await context.confirm();
   if (term !== context.ledTerm()) return null;
   clock.enterTerm(term);
@@ -114,12 +117,12 @@ async function timeToLive(context: Context, { caller, command }: Request): Promi
     const grantedTTL = findSettledTtl(store, at, lease);
     // A new leader may not have started to count the lease's time.
     const TTL = clock.remaining(lease);
-    const keys = isWithKeys ? listFewKeysOn(store.system, lease, at.system) : [];
+    const keys = isWithKeys ? listLeaseKeysIfFew(store.system, lease, at.system) : [];
     if (grantedTTL === null || TTL === null || keys === null) return null;
     if (isWithKeys) {
       const rights = rightsOf(lookup, caller);
       rights.requireUser();
-      for (const key of keys) rights.requireRead(only(key));
+      for (const key of keys) rights.requireRead(singleKey(key));
     }
     const header = create(schema.header, { revision: at.data });
     const response = { header, ID, TTL, grantedTTL, keys };
@@ -129,7 +132,7 @@ async function timeToLive(context: Context, { caller, command }: Request): Promi
 
 /** The lease's seconds; null if it is missing or has ended, or if an uncommitted entry changes it. */
 function findSettledTtl({ system }: Store, at: Moment, lease: Bytes): number | null {
-  const newest = versionAt(system, recordKeyOf(lease), system.revision);
+  const newest = versionAt(system, leaseRecordKey(lease), system.revision);
   if (newest === null || newest.modRevision > at.system) return null;
   const ttl = Number(newest.value);
   return ttl > 0 ? ttl : null;
@@ -143,12 +146,12 @@ const recordRenewals: EtcdCommand = "etcd/lease-record-renewals";
 function createRecorder(commit: Execute): Context["record"] {
   return batched(recordedAtOnce, async (leases: readonly Bytes[]) => {
     const command = leases.join("");
-    const placed = await commit({
+    const result = await commit({
       caller: null,
       service: recordRenewals,
       idempotencyKey: null,
       command,
     });
-    return leases.map(() => placed);
+    return leases.map(() => result);
   });
 }

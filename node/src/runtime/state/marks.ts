@@ -9,7 +9,7 @@ import type { StateMachine } from "../../stateMachine/stateMachine.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import type { StateProof } from "../../store/stateHash.ts";
 import type { Steps } from "../../store/steps.ts";
-import { inTurns } from "../lib/inTurns.ts";
+import { runInTurns } from "../lib/inTurns.ts";
 
 /**
  * A checkpoint is in the log soon after its mark, and signed soon after that, so a few are enough.
@@ -27,7 +27,7 @@ export type Marks = ReturnType<typeof createMarks>;
 export type Proven = { readonly stateHash: Hash; readonly proof: StateProof };
 
 /** `own` is undefined when no mark was hashed here at that index, or it was too long ago. */
-export type TakeHash = (own: Hash | undefined) => void;
+export type HashCallback = (own: Hash | undefined) => void;
 
 export function createMarks(machine: StateMachine) {
   const hashes = new Map<number, Hash>();
@@ -37,25 +37,25 @@ export function createMarks(machine: StateMachine) {
   let hashing: Hashing | null = null;
   let building: Steps<void> | null = null;
 
-  function proceed(): void {
+  function hashNext(): void {
     if (hashing !== null || building !== null) return;
     const next = waiting.shift();
     if (next === undefined) return;
     hashing = next;
     const isWanted = () => hashing === next;
-    inTurns(next.steps, (bytes) => finish(next, hash(hexOf(bytes))), { isWanted });
+    runInTurns(next.steps, (bytes) => finish(next, hash(toHex(bytes))), { isWanted });
   }
 
-  function finish({ index, takers }: Hashing, stateHash: Hash): void {
+  function finish({ index, callbacks: takers }: Hashing, stateHash: Hash): void {
     hashing = null;
-    keep(hashes, index, stateHash);
-    for (const take of takers) take(stateHash);
-    proceed();
+    storeHash(hashes, index, stateHash);
+    for (const callback of takers) callback(stateHash);
+    hashNext();
   }
 
   function onBuilt(): void {
     building = null;
-    proceed();
+    hashNext();
   }
 
   const unfinished = () => (hashing === null ? waiting : [hashing, ...waiting]);
@@ -63,19 +63,19 @@ export function createMarks(machine: StateMachine) {
   return {
     /** Hashes the current state in steps. */
     add(index: number, onHashed: (index: number, stateHash: Hash) => void): void {
-      const takers: TakeHash[] = [(own) => own !== undefined && onHashed(index, own)];
-      waiting.push({ index, steps: machine.hash(), takers });
+      const takers: HashCallback[] = [(own) => own !== undefined && onHashed(index, own)];
+      waiting.push({ index, steps: machine.hash(), callbacks: takers });
       if (waiting.length > waitingMax) {
         machine.skipHash();
-        giveUp(waiting.splice(0, 1));
+        abandon(waiting.splice(0, 1));
       }
-      proceed();
+      hashNext();
     },
-    /** Calls `take` with the hash, at once or when it is computed. */
-    hashAt(index: number, take: TakeHash): void {
+    /** Calls `callback` with the hash, at once or when it is computed. */
+    hashAt(index: number, callback: HashCallback): void {
       const mark = unfinished().find((each) => each.index === index);
-      if (mark === undefined) take(hashes.get(index));
-      else mark.takers.push(take);
+      if (mark === undefined) callback(hashes.get(index));
+      else mark.callbacks.push(callback);
     },
     isBuildingTree: (): boolean => building !== null,
     /**
@@ -83,7 +83,7 @@ export function createMarks(machine: StateMachine) {
      */
     prove(key: Bytes): Proven | null {
       const proven = machine.prove(key);
-      return proven && { stateHash: hash(hexOf(proven.stateHash)), proof: proven.proof };
+      return proven && { stateHash: hash(toHex(proven.stateHash)), proof: proven.proof };
     },
     drop: (index: number): unknown => hashes.delete(index),
     /** Call this when another state has replaced the hashed one. It forgets all hashes, and builds the new tree. */
@@ -94,23 +94,23 @@ export function createMarks(machine: StateMachine) {
       hashing = null;
       building = steps;
       hashes.clear();
-      giveUp(abandoned);
-      inTurns(steps, onBuilt, { isWanted: () => building === steps });
+      abandon(abandoned);
+      runInTurns(steps, onBuilt, { isWanted: () => building === steps });
     },
   };
 }
 
-function giveUp(marks: readonly Hashing[]): void {
-  for (const { takers } of marks) for (const take of takers) take(undefined);
+function abandon(marks: readonly Hashing[]): void {
+  for (const { callbacks: takers } of marks) for (const callback of takers) callback(undefined);
 }
 
 type Hashing = {
   readonly index: number;
   readonly steps: Steps<string>;
-  readonly takers: TakeHash[];
+  readonly callbacks: HashCallback[];
 };
 
-function keep(hashes: Map<number, Hash>, index: number, stateHash: Hash): void {
+function storeHash(hashes: Map<number, Hash>, index: number, stateHash: Hash): void {
   hashes.set(index, stateHash);
   for (const oldest of hashes.keys()) {
     if (hashes.size <= hashesMax) return;
@@ -118,6 +118,6 @@ function keep(hashes: Map<number, Hash>, index: number, stateHash: Hash): void {
   }
 }
 
-function hexOf(bytes: string): string {
+function toHex(bytes: string): string {
   return Buffer.from(bytes, "latin1").toString("hex");
 }

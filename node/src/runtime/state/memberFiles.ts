@@ -4,9 +4,9 @@ import type { Boot } from "../../consensus/state/ids.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import type { AnyService } from "../../framework/anyService.ts";
-import { keysOfServices } from "../../framework/command.ts";
+import { listServiceKeys } from "../../framework/command.ts";
 import type { Journal, Log, Peers } from "../ports.ts";
-import { createDiskRoom, type DiskRoom } from "./diskRoom.ts";
+import { createDiskSpaceMonitor, type DiskSpaceMonitor } from "./diskRoom.ts";
 import { createFileClient } from "./fileRequests.ts";
 import { createSnapshotFetcher, type SnapshotFetcher } from "./snapshotFetcher.ts";
 import type { StoreFiles } from "./storeFiles.ts";
@@ -26,7 +26,7 @@ export type MemberFilesOptions = {
 export type MemberFiles = {
   readonly files: StoreFiles;
   readonly fetcher: SnapshotFetcher;
-  readonly diskRoom: DiskRoom;
+  readonly diskRoom: DiskSpaceMonitor;
 };
 
 /** Services get their secrets below `service/`, so none can derive this one. */
@@ -37,13 +37,13 @@ export async function openMemberFiles(options: MemberFilesOptions): Promise<Memb
   const client = createFileClient(peers, () => listReachable(replica()));
   const files = options.journal.openStoreFiles({
     sealKey: Buffer.from(await options.secretOf(sealKeyPath), "hex"),
-    resident: keysOfServices(options.services),
+    resident: listServiceKeys(options.services),
     fetchValues: client.fetchValues,
   });
   return {
     files,
     fetcher: createSnapshotFetcher({ ...options, files, client }),
-    diskRoom: createDiskRoom({
+    diskRoom: createDiskSpaceMonitor({
       others: () => listOtherMembers(replica()),
       hasOwnRoom: files.hasRoom,
       hasRoom: client.hasRoom,
@@ -53,7 +53,7 @@ export async function openMemberFiles(options: MemberFilesOptions): Promise<Memb
   };
 }
 
-/** Boots that answer come first. Any of them may supply a value, as its hash is known. */
+/** Responsive boots come first. Any of them may supply a value, as its hash is known. */
 function listReachable({ peers }: Replica): Boot[] {
   return [...peers.values()]
     .filter(({ connected }) => connected)

@@ -20,16 +20,16 @@ export type SnapshotFetcher = {
 
 export function createSnapshotFetcher(options: SnapshotFetcherOptions): SnapshotFetcher {
   const { files, client, report, onDefect } = options;
-  let wanted: FetchFiles | null = null;
+  let currentOffer: FetchFiles | null = null;
   let working: Promise<void> | null = null;
   let isStopped = false;
   /** Each ends the wait for one piece. */
   const waiting = new Set<(piece: null) => void>();
 
-  function fetchPiecesOf(offer: FetchFiles): FetchPiece {
+  function createPieceFetcher(offer: FetchFiles): FetchPiece {
     const fetchPiece = client.fetchPieceFrom(offer.from);
     return async (request) => {
-      if (wanted !== offer) return null;
+      if (currentOffer !== offer) return null;
       const { promise, resolve } = Promise.withResolvers<null>();
       waiting.add(resolve);
       const piece = await Promise.race([fetchPiece(request), promise]);
@@ -39,30 +39,30 @@ export function createSnapshotFetcher(options: SnapshotFetcherOptions): Snapshot
   }
 
   async function work(): Promise<void> {
-    for (let offer = wanted; offer !== null; offer = wanted) {
-      const isWhole = await files.fetch(offer, fetchPiecesOf(offer));
-      if (wanted !== offer) continue;
-      wanted = null;
+    for (let offer = currentOffer; offer !== null; offer = currentOffer) {
+      const isWhole = await files.fetch(offer, createPieceFetcher(offer));
+      if (currentOffer !== offer) continue;
+      currentOffer = null;
       report({ kind: "files-fetched", state: offer.state, isWhole });
     }
     working = null;
   }
 
-  /** A former leader may never answer, so its pieces are not waited for. */
-  function want(offer: FetchFiles | null): void {
-    wanted = offer;
-    for (const giveUp of waiting) giveUp(null);
+  /** A former leader may never respond, so its pieces are not waited for. */
+  function setOffer(offer: FetchFiles | null): void {
+    currentOffer = offer;
+    for (const cancel of waiting) cancel(null);
   }
 
   return {
     fetch(offer) {
-      if (isStopped || wanted?.state === offer.state) return;
-      want(offer);
+      if (isStopped || currentOffer?.state === offer.state) return;
+      setOffer(offer);
       working ??= work().catch(onDefect);
     },
     async stop() {
       isStopped = true;
-      want(null);
+      setOffer(null);
       await working;
     },
   };

@@ -66,9 +66,9 @@ export type StoreFiles = {
    * @returns whether all of them are durable here
    */
   fetch(snapshot: Pick<Snapshot, "at" | "state">, from: FetchPiece): Promise<boolean>;
-  /** Answers another member's `fetch`. */
+  /** Serves another member's `fetch`. */
   readPiece: FetchPiece;
-  /** Answers another member's `fetchValues`. Damaged values are left out. */
+  /** Serves another member's `fetchValues`. Damaged values are left out. */
   readValues(
     versions: readonly StoredVersion[],
     take: (version: StoredVersion, bytes: Uint8Array) => void,

@@ -2,7 +2,7 @@
 
 import type { TimeoutChanged } from "../../consensus/input.ts";
 import type { Replica, Setup } from "../../consensus/state/replica.ts";
-import { suspectAfterIn } from "../../stateMachine/suspicionTimeout.ts";
+import { readSuspectAfterMs } from "../../stateMachine/suspicionTimeout.ts";
 import type { Replicated } from "./replicated.ts";
 
 export type SuspicionTimeoutOptions = {
@@ -14,7 +14,7 @@ export type SuspicionTimeoutOptions = {
 };
 
 /** The minimum timeout in heartbeats, as a leader cannot be heard more often than it sends. */
-const heartbeatsLeast = 3;
+const heartbeatsMin = 3;
 
 /** @returns an object whose `sweep` must be called several times a second */
 export function createSuspicionTimeout({
@@ -25,11 +25,12 @@ export function createSuspicionTimeout({
 }: SuspicionTimeoutOptions): {
   sweep(): void;
 } {
-  const leastMs = heartbeatsLeast * setup.heartbeatMs;
+  const timeoutMsMin = heartbeatsMin * setup.heartbeatMs;
   return {
     sweep() {
-      const decided = replicated.read(suspectAfterIn);
-      const suspectAfterMs = decided === null ? setup.suspectAfterMs : Math.max(leastMs, decided);
+      const decided = replicated.read(readSuspectAfterMs);
+      const suspectAfterMs =
+        decided === null ? setup.suspectAfterMs : Math.max(timeoutMsMin, decided);
       if (suspectAfterMs === replica().setup.suspectAfterMs) return;
       input({ kind: "timeout-changed", suspectAfterMs });
     },

@@ -3,8 +3,8 @@
  * time. Its keys exist only while it runs, even if somebody stops it or its member is lost.
  */
 import { randomUUID } from "node:crypto";
-import { ClusterError, reasonOf } from "../../errors.ts";
-import { readAs } from "../../framework/expected.ts";
+import { ClusterError, getErrorMessage } from "../../errors.ts";
+import { parseInput } from "../../framework/expected.ts";
 import {
   type At,
   type Served,
@@ -14,29 +14,29 @@ import {
   value,
   z,
 } from "../../framework/service.ts";
-import { type Load, loadOf, measure, measured, settings, usualMs } from "./measure.ts";
+import { defaultDurationMs, type Load, measure, measured, settings, toLoad } from "./measure.ts";
 
 const guarded = { guarded: true } as const;
-const whose = z.object({ id: z.string(), member: z.string() });
-const books = {
+const runOwner = z.object({ id: z.string(), member: z.string() });
+const tables = {
   keys: table(z.string(), guarded),
   /** `end`: the timer that ends it if nothing else does. */
-  current: value(whose.extend({ startedMs: z.number(), end: z.string() }), guarded),
-  last: value(whose.extend({ endedMs: z.number(), ...measured.shape }), guarded),
+  current: value(runOwner.extend({ startedMs: z.number(), end: z.string() }), guarded),
+  last: value(runOwner.extend({ endedMs: z.number(), ...measured.shape }), guarded),
 };
 
-/** Grace after it should have ended. Then its member is gone. */
-const lostMs = 10_000;
+/** Grace period after the planned end. After it, the benchmark's member is considered lost. */
+const graceMs = 10_000;
 
-const base = service("benchmark", books);
+const base = service("benchmark", tables);
 
 const end = base.timer("end", z.null(), clear);
 
-const beginning = z.object({ id: z.string(), lastsMs: z.number().default(usualMs) });
+const startInput = z.object({ id: z.string(), lastsMs: z.number().default(defaultDurationMs) });
 
-const begun = base.report("begun", beginning, (c) => {
+const begun = base.report("begun", startInput, (c) => {
   if (c.current.get() !== undefined) c.refuse(409, "benchmark.running");
-  const timer = c.at(c.now + c.input.lastsMs + lostMs, end, null);
+  const timer = c.at(c.now + c.input.lastsMs + graceMs, end, null);
   c.current.set({ id: c.input.id, member: c.member, startedMs: c.now, end: timer });
 });
 
@@ -53,7 +53,7 @@ const ended = base.report("ended", measured.extend({ id: z.string() }), (c) => {
   c.last.set({ ...c.input, member: c.member, endedMs: c.now });
 });
 
-function clear(c: Omit<TimerContext<typeof books, unknown>, "input">): void {
+function clear(c: Omit<TimerContext<typeof tables, unknown>, "input">): void {
   const current = c.current.get();
   if (current === undefined) return;
   c.cancel(current.end);
@@ -74,10 +74,10 @@ export const benchmark = base
   .raw(
     "POST /api/v1/benchmark/start",
     {
-      about: `writes and reads for up to ${usualMs / 1_000} seconds, then deletes its keys; 409 while another one runs. JSON may set duration (seconds), concurrency, or type: latency (1 client), throughput (16) or stress (128)`,
+      about: `writes and reads for up to ${defaultDurationMs / 1_000} seconds, then deletes its keys; 409 while another one runs. JSON may set duration (seconds), concurrency, or type: latency (1 client), throughput (16) or stress (128)`,
     },
     async ({ read, refuse }, at) => {
-      const load = loadOf(settingsIn(await read(settingsBytesMax), refuse));
+      const load = toLoad(parseSettings(await read(settingsBytesMax), refuse));
       const { clients: concurrency, lastsMs } = load;
       const id = randomUUID();
       try {
@@ -85,10 +85,12 @@ export const benchmark = base
       } catch (error) {
         // The service did not refuse it: there is no leader, for example.
         if (error instanceof ClusterError) throw error;
-        refuse(409, "benchmark.running", { detail: "one goes on already: expected its end" });
+        refuse(409, "benchmark.running", {
+          detail: "a benchmark is already running: stop it, or wait until it ends",
+        });
       }
       run(id, load, at).catch((error) =>
-        at.warn({ reason: reasonOf(error) }, "a benchmark's figures are lost"),
+        at.warn({ reason: getErrorMessage(error) }, "a benchmark's figures are lost"),
       );
       return Response.json({ id, member: at.member, lastsMs, concurrency });
     },
@@ -105,34 +107,34 @@ export const benchmark = base
 
 const settingsBytesMax = 1_024;
 
-function settingsIn(body: Uint8Array, refuse: Served<unknown>["refuse"]) {
-  let given: unknown;
+function parseSettings(body: Uint8Array, refuse: Served<unknown>["refuse"]) {
+  let json: unknown;
   try {
-    given = JSON.parse(new TextDecoder().decode(body) || "{}");
+    json = JSON.parse(new TextDecoder().decode(body) || "{}");
   } catch {
     return refuse(400, "request.notJson", { detail: "the body: expected JSON, or none" });
   }
-  const read = readAs(settings, "body", given);
+  const read = parseInput(settings, "body", json);
   if ("data" in read) return read.data as z.output<typeof settings>;
   return refuse(400, "request.invalid", { detail: read.problems.join("; "), ...read });
 }
 
-async function run(id: string, load: Load, at: At<typeof books>): Promise<void> {
-  const over = new AbortController();
-  const ways = {
+async function run(id: string, load: Load, at: At<typeof tables>): Promise<void> {
+  const stopped = new AbortController();
+  const operations = {
     write: (key: string) =>
       at.report(written, { id, key }).catch((error: unknown) => {
         // The service refused it, so the benchmark was stopped.
-        if (!(error instanceof ClusterError)) over.abort();
+        if (!(error instanceof ClusterError)) stopped.abort();
         throw error;
       }),
     async read() {
       const url = `${at.endpoint}/api/v1/benchmark?consistency=linearizable`;
       const response = await at.serve(new Request(url));
       await response.arrayBuffer();
-      if (!response.ok) throw new Error(`the answer is ${response.status}`);
+      if (!response.ok) throw new Error(`the response has status ${response.status}`);
     },
   };
-  const figures = await measure(ways, load, AbortSignal.any([at.signal, over.signal]));
+  const figures = await measure(operations, load, AbortSignal.any([at.signal, stopped.signal]));
   await at.report(ended, { id, ...figures });
 }

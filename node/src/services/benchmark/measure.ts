@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "../../framework/service.ts";
 
-const clientsBy = { latency: 1, throughput: 16, stress: 128 };
+const clientsByType = { latency: 1, throughput: 16, stress: 128 };
 
 /** What a client may ask for. */
 export const settings = z.strictObject({
@@ -12,18 +12,18 @@ export const settings = z.strictObject({
   concurrency: z.int().min(1).max(256).optional(),
 });
 
-export type Load = ReturnType<typeof loadOf>;
+export type Load = ReturnType<typeof toLoad>;
 
-export function loadOf({ type, duration, concurrency }: z.output<typeof settings>) {
+export function toLoad({ type, duration, concurrency }: z.output<typeof settings>) {
   return {
-    clients: concurrency ?? clientsBy[type],
-    lastsMs: duration === undefined ? usualMs : Math.round(duration * 1_000),
+    clients: concurrency ?? clientsByType[type],
+    lastsMs: duration === undefined ? defaultDurationMs : Math.round(duration * 1_000),
     // Older revisions are compacted to make room for these, so only a client's own duration lifts the limit.
     writesMax: duration === undefined ? 5_000 : Number.POSITIVE_INFINITY,
   };
 }
 
-export const usualMs = 5_000;
+export const defaultDurationMs = 5_000;
 /** Without a leader, retrying at once would only count failures. */
 const pauseMs = 100;
 
@@ -31,39 +31,39 @@ const figures = z.object({
   count: z.int(),
   failed: z.int(),
   perSecond: z.number(),
-  /** The time within which half of them, and 99 of 100, were answered; null if none was. */
+  /** Median and 99th percentile latency; null if no operation succeeded. */
   p50Ms: z.number().nullable(),
   p99Ms: z.number().nullable(),
 });
 export const measured = z.object({ writes: figures, reads: figures });
 
-type Ways = {
+type Operations = {
   /** Both reject with an Error if the operation failed. */
   write(key: string): Promise<void>;
   read(): Promise<void>;
 };
 
-/** @param signal ends it early; operations under way are awaited */
+/** @param signal ends it early; operations in flight are awaited */
 export async function measure(
-  { write, read }: Ways,
+  { write, read }: Operations,
   { clients, lastsMs, writesMax }: Load,
   signal: AbortSignal,
 ): Promise<z.output<typeof measured>> {
-  const sinceMs = performance.now();
+  const startMs = performance.now();
   const [writes, reads] = [newTally(), newTally()];
-  let left = writesMax;
-  const isGoing = () => !signal.aborted && performance.now() - sinceMs < lastsMs;
+  let writesLeft = writesMax;
+  const isRunning = () => !signal.aborted && performance.now() - startMs < lastsMs;
 
-  async function client(key: string): Promise<void> {
-    while (isGoing() && left > 0) {
-      left -= 1;
+  async function runClient(key: string): Promise<void> {
+    while (isRunning() && writesLeft > 0) {
+      writesLeft -= 1;
       await writes.take(() => write(key), signal);
-      if (isGoing()) await reads.take(read, signal);
+      if (isRunning()) await reads.take(read, signal);
     }
   }
 
-  await Promise.all(Array.from({ length: clients }, (_, nth) => client(`${nth}`)));
-  const seconds = (performance.now() - sinceMs) / 1_000;
+  await Promise.all(Array.from({ length: clients }, (_, nth) => runClient(`${nth}`)));
+  const seconds = (performance.now() - startMs) / 1_000;
   return { writes: writes.figures(seconds), reads: reads.figures(seconds) };
 }
 
@@ -71,13 +71,13 @@ function newTally() {
   const timesMs: number[] = [];
   let failed = 0;
   return {
-    async take(act: () => Promise<void>, signal: AbortSignal): Promise<void> {
-      const sinceMs = performance.now();
+    async take(operation: () => Promise<void>, signal: AbortSignal): Promise<void> {
+      const startMs = performance.now();
       try {
-        await act();
-        timesMs.push(performance.now() - sinceMs);
+        await operation();
+        timesMs.push(performance.now() - startMs);
       } catch {
-        // An operation that was refused because the benchmark is over is no failure.
+        // An operation that was refused because the benchmark is over is not a failure.
         if (signal.aborted) return;
         failed += 1;
         await pause(pauseMs);
@@ -86,14 +86,14 @@ function newTally() {
     figures(seconds: number): z.output<typeof figures> {
       // Minutes give millions of times, which only a typed array sorts quickly.
       const sorted = Float64Array.from(timesMs).sort();
-      const within = (share: number) => sorted[Math.floor((sorted.length - 1) * share)] ?? null;
+      const percentile = (share: number) => sorted[Math.floor((sorted.length - 1) * share)] ?? null;
       const { length: count } = sorted;
       return {
         count,
         failed,
         perSecond: count / seconds,
-        p50Ms: within(0.5),
-        p99Ms: within(0.99),
+        p50Ms: percentile(0.5),
+        p99Ms: percentile(0.99),
       };
     },
   };

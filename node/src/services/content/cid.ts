@@ -13,18 +13,18 @@ export const maxChildrenPerNode = 174;
  * @param content whole, or in pieces of any size
  * @returns "bafk…" for a file of one block, "bafy…" for a larger one
  */
-export async function cidOf(
+export async function computeCid(
   content: Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): Promise<string> {
-  // A hundred modules, which a node without files never needs.
+  // Imported lazily: about a hundred modules, which a node without files never needs.
   const { importByteStream } = await import("ipfs-unixfs-importer");
   const { balanced } = await import("ipfs-unixfs-importer/layout");
-  const kept = { put: async (cid: never) => cid };
+  const discardingBlockstore = { put: async (cid: never) => cid };
   const pieces = content instanceof Uint8Array ? [content] : content;
-  const { cid } = await importByteStream(asAsync(pieces), kept, {
+  const { cid } = await importByteStream(asAsync(pieces), discardingBlockstore, {
     cidVersion: 1,
     rawLeaves: true,
-    chunker: blocksOf,
+    chunker: splitIntoBlocks,
     // Blocks reuse their memory, and a dozen hashes in one go would take some milliseconds.
     blockWriteConcurrency: 1,
     layout: balanced({ maxChildrenPerNode }),
@@ -42,7 +42,7 @@ async function* asAsync(pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
  *
  * @returns views of the same memory, valid until the next one. New memory would cost more than the hash
  */
-async function* blocksOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* splitIntoBlocks(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const block = new Uint8Array(chunkSize);
   let [filled, count] = [0, 0];
   for await (const piece of pieces) {

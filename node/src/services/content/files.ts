@@ -7,26 +7,26 @@ import { cid as cidSchema } from "./cid.ts";
 import { partBytes } from "./parts.ts";
 
 /** Every function throws an Error if the store itself is not available. */
-export type Files = {
+export type FileStore = {
   has(cid: string): Promise<boolean>;
   /** Returns up to `partBytes` from that byte on, unchecked; null if the file is not here. */
   part(cid: string, from: number): Promise<Uint8Array | null>;
   write(cid: string, parts: readonly Uint8Array[]): Promise<void>;
-  forget(cid: string): Promise<void>;
+  delete(cid: string): Promise<void>;
 };
 
-export function filesIn(folder: string): Files {
-  /** @throws Error if the name is no CID, wherever it came from */
-  const place = (cid: string) => join(folder, cidSchema.parse(cid));
-  const unlessAway = <Value>(reading: Promise<Value>): Promise<Value | null> =>
+export function createDiskFileStore(folder: string): FileStore {
+  /** @throws Error if the name is not a CID, wherever it came from */
+  const filePath = (cid: string) => join(folder, cidSchema.parse(cid));
+  const nullIfMissing = <Value>(reading: Promise<Value>): Promise<Value | null> =>
     reading.catch((error: NodeJS.ErrnoException) => {
       if (error.code === "ENOENT") return null;
       throw error;
     });
   return {
-    has: async (cid) => (await unlessAway(stat(place(cid)))) !== null,
+    has: async (cid) => (await nullIfMissing(stat(filePath(cid)))) !== null,
     async part(cid, from) {
-      const file = await unlessAway(open(place(cid)));
+      const file = await nullIfMissing(open(filePath(cid)));
       if (file === null) return null;
       try {
         // Filling it with zeros would take this thread longer than reading takes another one.
@@ -43,11 +43,11 @@ export function filesIn(folder: string): Files {
       const unfinished = join(folder, `.${randomUUID()}`);
       try {
         await writeFile(unfinished, parts, { flush: true });
-        await rename(unfinished, place(cid));
+        await rename(unfinished, filePath(cid));
       } finally {
         await rm(unfinished, { force: true });
       }
     },
-    forget: async (cid) => rm(place(cid), { force: true }),
+    delete: async (cid) => rm(filePath(cid), { force: true }),
   };
 }

@@ -4,31 +4,31 @@
  * The holder of a file may change it, even between the check and the next read. So the check notes each part's digest.
  */
 import { createHash } from "node:crypto";
-import { cidOf } from "./cid.ts";
+import { computeCid } from "./cid.ts";
 
 export const fileBytesMax = 64 * 1_048_576;
 /** The size of a part, between members and to clients. */
 export const partBytes = 512 * 1_024;
 
 /** Returns up to `partBytes` from that byte on. */
-export type PartAt = (from: number) => Promise<Uint8Array>;
+export type ReadPart = (from: number) => Promise<Uint8Array>;
 
-export type Checked = { readonly bytes: number; readonly digests: readonly string[] };
+export type VerifiedFile = { readonly bytes: number; readonly digests: readonly string[] };
 
 /**
  * @param onPart gets each part as it arrives, before the whole file is verified
  * @returns how many bytes the file has
- * @throws Error if the content does not match its name; and what `partAt` throws
+ * @throws Error if the content does not match its name; and what `readPart` throws
  */
-export async function checked(
+export async function verifyFile(
   name: string,
-  partAt: PartAt,
+  readPart: ReadPart,
   onPart: (part: Uint8Array) => void = () => undefined,
 ): Promise<number> {
   let bytes = 0;
   async function* parts(): AsyncGenerator<Uint8Array> {
     for (;;) {
-      const part = await partAt(bytes);
+      const part = await readPart(bytes);
       bytes += part.length;
       if (bytes > fileBytesMax) throw new Error(`${name} has more bytes than a file can have`);
       onPart(part);
@@ -36,28 +36,34 @@ export async function checked(
       if (part.length < partBytes) return;
     }
   }
-  const found = await cidOf(parts());
+  const found = await computeCid(parts());
   if (found !== name) throw new Error(`what is kept as ${name} is ${found}`);
   return bytes;
 }
 
-/** Checks the file, and notes what its parts are. @throws like `checked` */
-export async function digestsOf(name: string, partAt: PartAt): Promise<Checked> {
+/**
+ * Verifies the file, and records the digest of each part.
+ * @throws like `verifyFile`
+ */
+export async function verifyAndDigest(name: string, readPart: ReadPart): Promise<VerifiedFile> {
   const digests: string[] = [];
-  const note = (part: Uint8Array): void => {
-    if (part.length > 0) digests.push(digestOf(part));
+  const recordDigest = (part: Uint8Array): void => {
+    if (part.length > 0) digests.push(sha256Hex(part));
   };
-  return { bytes: await checked(name, partAt, note), digests };
+  return { bytes: await verifyFile(name, readPart, recordDigest), digests };
 }
 
-export function streamOf({ digests }: Checked, partAt: PartAt): ReadableStream<Uint8Array> {
+export function streamVerifiedFile(
+  { digests }: VerifiedFile,
+  readPart: ReadPart,
+): ReadableStream<Uint8Array> {
   let nth = 0;
   return new ReadableStream<Uint8Array>(
     {
       async pull(controller) {
         if (nth === digests.length) return controller.close();
-        const part = await partAt(nth * partBytes);
-        if (digestOf(part) !== digests[nth]) throw new Error("the file has changed meanwhile");
+        const part = await readPart(nth * partBytes);
+        if (sha256Hex(part) !== digests[nth]) throw new Error("the file has changed meanwhile");
         nth += 1;
         controller.enqueue(part);
       },
@@ -66,4 +72,4 @@ export function streamOf({ digests }: Checked, partAt: PartAt): ReadableStream<U
   );
 }
 
-const digestOf = (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("hex");
+const sha256Hex = (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("hex");

@@ -2,17 +2,18 @@
 import { type At, type Service, table, value, z } from "../../framework/service.ts";
 import type { Rows, Single, WritableSingle } from "../../framework/tables.ts";
 import { chunkSize, cid } from "./cid.ts";
-import type { Files } from "./files.ts";
-import { known } from "./uploaders.ts";
+import type { FileStore } from "./files.ts";
+import { jobLookupFields } from "./uploaders.ts";
 
 /** For all files together, at each member. */
 export const quotaBytes = 4 * 1_024 * 1_048_576;
-export const full = {
+export const quotaExceeded = {
   quotaBytes,
-  detail: "there is no room for it: expected less, or files whose time is over to be deleted",
+  detail:
+    "the storage quota is used up: upload a smaller file, or wait until expired files are deleted",
 };
 /** For files that were uploaded with a signature alone. Keys cost nothing, so others need their own share. */
-export const strangersBytes = quotaBytes / 2;
+export const signedUploadQuotaBytes = quotaBytes / 2;
 
 const file = z.object({
   bytes: z.int().min(0),
@@ -25,47 +26,47 @@ const file = z.object({
   /** Whether it came from somebody without the permission. */
   isStrangers: z.boolean().default(false),
 });
-export type Kept = z.output<typeof file>;
+export type FileRow = z.output<typeof file>;
 
 /** Guarded, because members write and delete files by it. */
 export const fields = {
   files: table(file, { guarded: true }),
   /** The used part of `quotaBytes`. Summing over all files would take a leader too long. */
   taken: value(z.int().min(0), { guarded: true }),
-  /** The used part of `strangersBytes`. */
+  /** The used part of `signedUploadQuotaBytes`. */
   takenByStrangers: value(z.int().min(0), { guarded: true }),
-  ...known,
+  ...jobLookupFields,
 };
 
 /** The service's context at one member. */
 export type MemberContext = At<typeof fields> & {
-  readonly files: Files;
-  readonly reports: ReturnType<typeof reportsOf>;
+  readonly files: FileStore;
+  readonly reports: ReturnType<typeof declareReports>;
 };
 
 /** Small files cost something too: a row in every member's memory. */
-const costOf = (bytes: number): number => Math.max(bytes, chunkSize);
+const quotaCost = (bytes: number): number => Math.max(bytes, chunkSize);
 
 /** Files that are already stored take no more room. */
 export function hasRoom(
-  c: Record<"taken" | "takenByStrangers", Single<number>> & { readonly files: Rows<Kept> },
-  { cid, bytes, isStrangers }: Pick<Kept, "bytes" | "isStrangers"> & { readonly cid: string },
+  c: Record<"taken" | "takenByStrangers", Single<number>> & { readonly files: Rows<FileRow> },
+  { cid, bytes, isStrangers }: Pick<FileRow, "bytes" | "isStrangers"> & { readonly cid: string },
 ): boolean {
   if (c.files.has(cid)) return true;
-  const cost = costOf(bytes);
+  const cost = quotaCost(bytes);
   if ((c.taken.get() ?? 0) + cost > quotaBytes) return false;
-  return !isStrangers || (c.takenByStrangers.get() ?? 0) + cost <= strangersBytes;
+  return !isStrangers || (c.takenByStrangers.get() ?? 0) + cost <= signedUploadQuotaBytes;
 }
 
-type Sums = Record<"taken" | "takenByStrangers", WritableSingle<number>>;
+type UsageTotals = Record<"taken" | "takenByStrangers", WritableSingle<number>>;
 
-function count(c: Sums, { bytes, isStrangers }: Kept, sign: 1 | -1): void {
+function updateUsage(c: UsageTotals, { bytes, isStrangers }: FileRow, sign: 1 | -1): void {
   for (const sum of isStrangers ? [c.taken, c.takenByStrangers] : [c.taken]) {
-    sum.set((sum.get() ?? 0) + sign * costOf(bytes));
+    sum.set((sum.get() ?? 0) + sign * quotaCost(bytes));
   }
 }
 
-export function reportsOf(content: Service<typeof fields>) {
+export function declareReports(content: Service<typeof fields>) {
   return {
     /** The member stores the file now, or no longer. */
     held: content.report(
@@ -91,7 +92,7 @@ export function reportsOf(content: Service<typeof fields>) {
       (c) => {
         const { files, input, member, now, refuse } = c;
         const known = files.get(input.cid);
-        if (!hasRoom(c, input)) refuse(413, "content.full", full);
+        if (!hasRoom(c, input)) refuse(413, "content.full", quotaExceeded);
         const file = {
           bytes: input.bytes,
           copies: Math.max(input.copies, known?.copies ?? 0),
@@ -99,11 +100,11 @@ export function reportsOf(content: Service<typeof fields>) {
           expiresMs: Math.max(now + input.seconds * 1_000, known?.expiresMs ?? 0),
           isStrangers: known?.isStrangers ?? input.isStrangers,
         };
-        if (known === undefined) count(c, file, 1);
+        if (known === undefined) updateUsage(c, file, 1);
         files.set(input.cid, file);
       },
     ),
-    /** The member has deleted the file, because its time is over. */
+    /** The member has deleted the file, because it has expired. */
     expired: content.report("expired", z.object({ cid }), (c) => {
       const { files, input, member, now, cluster } = c;
       const known = files.get(input.cid);
@@ -114,7 +115,7 @@ export function reportsOf(content: Service<typeof fields>) {
       // An absent member still has the file. It would store it for ever if the row were deleted.
       if (holders.length > 0) return files.set(input.cid, { ...known, holders });
       files.delete(input.cid);
-      count(c, known, -1);
+      updateUsage(c, known, -1);
     }),
   };
 }

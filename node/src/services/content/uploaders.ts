@@ -4,32 +4,32 @@
  * They sign the file's CID. There is no nonce, because sending it again only stores the same bytes again.
  */
 import type { Rows } from "../../framework/tables.ts";
-import { books } from "../jobs/books.ts";
+import { jobTables } from "../jobs/books.ts";
 import { address, type Signer, signCall, signerOf } from "../signed.ts";
 import { type Domain, typedCall } from "../typedCall.ts";
 
 /** The jobs' table, which is only read here. */
-export const known = { jobsBy: books.lookup };
+export const jobLookupFields = { jobsBy: jobTables.lookup };
 
-const speech = (cid: string) => ({ route: "POST /api/v1/content", body: { cid }, nonce: 0 });
+const uploadCall = (cid: string) => ({ route: "POST /api/v1/content", body: { cid }, nonce: 0 });
 
 /** @returns the query for the upload's URL */
 export function signUpload(signer: Signer, domain: Domain, cid: string): string {
-  const { by, signature } = signCall(signer, domain, speech(cid));
+  const { by, signature } = signCall(signer, domain, uploadCall(cid));
   return new URLSearchParams({ by, signature }).toString();
 }
 
 /** @returns the address in the query; null if there is none, or it has no unfinished job as creator or worker */
-export function uploaderIn(
+export function findUploader(
   query: URLSearchParams,
   { jobsBy }: { readonly jobsBy: Rows<unknown> },
 ): string | null {
   const { success, data: by } = address.safeParse(query.get("by"));
   if (!success) return null;
-  const has = (place: string) => jobsBy.entries(`${place}/${by}/`).next().done !== true;
+  const has = (prefix: string) => jobsBy.entries(`${prefix}/${by}/`).next().done !== true;
   return has("held") || has("asks") ? by : null;
 }
 
 export function hasSigned(by: string, cid: string, query: URLSearchParams, domain: Domain) {
-  return signerOf(typedCall(domain, speech(cid)), query.get("signature") ?? "") === by;
+  return signerOf(typedCall(domain, uploadCall(cid)), query.get("signature") ?? "") === by;
 }

@@ -2,13 +2,13 @@
 import { service, value, z } from "../../framework/service.ts";
 import { originalFields } from "./originalFields.ts";
 
-const most = Number.MAX_SAFE_INTEGER;
+const counterMax = Number.MAX_SAFE_INTEGER;
 
 export const counter = service(
   "counter",
   {
     // The key to which the counter of version 0.1 was migrated.
-    total: value(z.int().min(0).max(most), { key: "dstack-cluster/counter" }),
+    total: value(z.int().min(0).max(counterMax), { key: "dstack-cluster/counter" }),
   },
   { endsSurely: true, addedFields: originalFields },
 )
@@ -28,7 +28,8 @@ export const counter = service(
     },
     ({ total, body, term, index, leader, refuse }) => {
       const raised = (total.get() ?? 0) + body.by;
-      if (raised > most) refuse(409, "counter.full", { detail: `it holds at most ${most}` });
+      if (raised > counterMax)
+        refuse(409, "counter.full", { detail: `it holds at most ${counterMax}` });
       total.set(raised);
       return { value: raised, term, index, leader };
     },

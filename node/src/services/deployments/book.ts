@@ -19,7 +19,7 @@ export type Change =
 
 const named = z.object({ name: z.string() });
 const scaled = named.extend({ replicas: z.int().min(0) });
-const deployed = scaled.extend({ image: z.string(), spec: z.string().transform(objectIn) });
+const deployed = scaled.extend({ image: z.string(), spec: z.string().transform(parseJsonObject) });
 
 const readers = {
   ImageDeployment: deployed.transform((event) => ({ kind: "deploy" as const, ...event })),
@@ -32,7 +32,7 @@ const readers = {
  *
  * @returns null for an event that does not change what runs, such as a new owner
  */
-export function onDeploymentBook({ name: event, args }: ChainEvent): Change | null {
+export function parseDeploymentBookEvent({ name: event, args }: ChainEvent): Change | null {
   if (!Object.hasOwn(readers, event)) return null;
   const read = readers[event as keyof typeof readers].safeParse(args);
   if (read.success) return read.data;
@@ -42,7 +42,7 @@ export function onDeploymentBook({ name: event, args }: ChainEvent): Change | nu
 }
 
 /** The contract accepts any text. */
-function objectIn(text: string, { addIssue }: z.RefinementCtx): Record<string, unknown> {
+function parseJsonObject(text: string, { addIssue }: z.RefinementCtx): Record<string, unknown> {
   if (text === "") return {};
   try {
     const found: unknown = JSON.parse(text);

@@ -1,48 +1,53 @@
-/** How owners change what should run. */
+/** Applies owners' changes to the desired state of deployments. */
 import { fromSnakeCase } from "../../framework/alias.ts";
 import type { Served, Timer } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
-import { frontsOnReturn, type PortRange, requireFreeFronts } from "./front/fronts.ts";
-import { lookSoon, stop } from "./placement.ts";
-import { type DeploymentSpec, deploymentSpec, over, sameTemplate } from "./spec.ts";
+import { frontsAfterRollback, type PortRange, requireFreeFronts } from "./front/fronts.ts";
+import { scheduleReconcile, stop } from "./placement.ts";
+import { type DeploymentSpec, deploymentSpec, mergeFields, sameTemplate } from "./spec.ts";
 import {
-  type Books,
   type Deployment,
   type DeploymentCall,
-  type Former,
-  nameOf,
-  note,
+  type DeploymentTables,
+  memberName,
+  type PreviousVersion,
+  recordEvent,
 } from "./tables.ts";
 import { isThisMachine } from "./urls.ts";
-import { forgetVersions, healthyVersions, keepVersions } from "./versions.ts";
-import { nameFor, viewOf } from "./views.ts";
-import { userOf } from "./volumes.ts";
+import { deleteVersions, healthyVersions, storeVersions } from "./versions.ts";
+import { deriveDeploymentName, toDeploymentView } from "./views.ts";
+import { findVolumeUser } from "./volumes.ts";
 
-type Named = {
+type NamedCall = {
   readonly params: { readonly name: string };
   readonly deployments: Rows<Deployment>;
   readonly refuse: Served<unknown>["refuse"];
 };
 
-export function knownIn({ params, deployments, refuse }: Named): Deployment {
+export function requireDeployment({ params, deployments, refuse }: NamedCall): Deployment {
   return deployments.get(params.name) ?? refuse(404, "deployment.unknown", params);
 }
 
-type Asking = Books & Pick<DeploymentCall, "caller" | "refuse">;
+type ChangeContext = DeploymentTables & Pick<DeploymentCall, "caller" | "refuse">;
 
 /** Runs the deployment from now on, in place of an earlier one with the same name. */
-export function begin(c: Asking, name: string, spec: DeploymentSpec, look: Timer<null>) {
-  return run(c, change(c, name, spec, c.caller), look);
+export function begin(
+  c: ChangeContext,
+  name: string,
+  spec: DeploymentSpec,
+  reconcileTimer: Timer<null>,
+) {
+  return applyDeployment(c, buildDeployment(c, name, spec, c.caller), reconcileTimer);
 }
 
-function run(c: Asking, deployment: Deployment, look: Timer<null>) {
+function applyDeployment(c: ChangeContext, deployment: Deployment, reconcileTimer: Timer<null>) {
   requireSignedIn(c);
-  put(c, deployment.name, deployment);
-  lookSoon(c, look);
-  return viewOf(c, deployment);
+  storeDeployment(c, deployment.name, deployment);
+  scheduleReconcile(c, reconcileTimer);
+  return toDeploymentView(c, deployment);
 }
 
-function requireSignedIn(c: Asking): void {
+function requireSignedIn(c: ChangeContext): void {
   if (c.caller === null && !isThisMachine(c.leader)) {
     const detail =
       "expected somebody who has signed in, where others than this machine reach the members: enable the store's permissions";
@@ -50,14 +55,18 @@ function requireSignedIn(c: Asking): void {
   }
 }
 
-export function remove(c: Books, name: string, look: Timer<null>): void {
-  put(c, name, null);
-  lookSoon(c, look);
+export function removeDeployment(
+  c: DeploymentTables,
+  name: string,
+  reconcileTimer: Timer<null>,
+): void {
+  storeDeployment(c, name, null);
+  scheduleReconcile(c, reconcileTimer);
 }
 
 /** The name that `POST /deploy` gives the image. Another image may have led to the same name, and is left alone. */
-export function nameOfImage(c: Asking, image: string): string {
-  const name = nameFor(image);
+export function nameForImage(c: ChangeContext, image: string): string {
+  const name = deriveDeploymentName(image);
   const running = c.deployments.get(name)?.spec.image ?? image;
   if (running === image) return name;
   const detail = `${name} runs ${running}: expected that image, or the deployment's name`;
@@ -65,52 +74,60 @@ export function nameOfImage(c: Asking, image: string): string {
 }
 
 /** @param deployment null to remove it */
-export function put(c: Books, name: string, deployment: Deployment | null): void {
+export function storeDeployment(
+  c: DeploymentTables,
+  name: string,
+  deployment: Deployment | null,
+): void {
   if (deployment === null) {
     c.deployments.delete(name);
     c.formers.delete(name);
-    forgetVersions(c, name);
+    deleteVersions(c, name);
     c.waiting.delete(name);
     for (const [id] of c.happenings.entries(`${name}/`)) c.happenings.delete(id);
     return;
   }
-  const former = formerOf(c, deployment);
+  const former = findRollbackVersion(c, deployment);
   const before = c.deployments.get(name);
-  if (before !== undefined && before.generation !== deployment.generation) keepVersions(c, before);
+  if (before !== undefined && before.generation !== deployment.generation) storeVersions(c, before);
   if (former === null) c.formers.delete(name);
   else c.formers.set(name, former);
   c.deployments.set(name, deployment);
   c.waiting.delete(name);
   const { by, spec } = deployment;
-  note(c, name, { text: `${by ?? "somebody"} asked for ${spec.replicas} of ${spec.image}` });
+  recordEvent(c, name, { text: `${by ?? "somebody"} asked for ${spec.replicas} of ${spec.image}` });
 }
 
 /** The version that a deployment could roll back to: the last other one that was healthy; null if there was none. */
-export function formerOf(
-  c: Pick<Books, "deployments" | "formers" | "versions">,
+export function findRollbackVersion(
+  c: Pick<DeploymentTables, "deployments" | "formers" | "versions">,
   { name, generation, spec }: Deployment,
-): Former | null {
+): PreviousVersion | null {
   const before = c.deployments.get(name);
   const former = c.formers.get(name);
   if (before !== undefined && before.generation !== generation && before.wasHealthy) {
-    return formerIn(before);
+    return toRollbackVersion(before);
   }
   if (before === undefined || former === undefined) return null;
   if (former.generation === generation) {
     // A rollback leaves a version that never was healthy.
     const other = healthyVersions(c, before).findLast((each) => each.generation !== generation);
-    return other === undefined ? null : formerIn(other);
+    return other === undefined ? null : toRollbackVersion(other);
   }
   // A change of the number alone applies to the running replicas, whatever their version.
   const isScaled = before.generation === generation;
   return isScaled ? { ...former, spec: { ...former.spec, replicas: spec.replicas } } : former;
 }
 
-const formerIn = ({ spec, image, generation }: Former): Former => ({ spec, image, generation });
+const toRollbackVersion = ({ spec, image, generation }: PreviousVersion): PreviousVersion => ({
+  spec,
+  image,
+  generation,
+});
 
 /** The specification with another number of replicas. */
-export function scaled(c: Named & { readonly body: { readonly replicas: number } }) {
-  return specOf({ ...knownIn(c).spec, ...c.body }, c.refuse);
+export function scaleSpec(c: NamedCall & { readonly body: { readonly replicas: number } }) {
+  return parseSpec({ ...requireDeployment(c).spec, ...c.body }, c.refuse);
 }
 
 /**
@@ -120,28 +137,32 @@ export function scaled(c: Named & { readonly body: { readonly replicas: number }
  * @param number the version's; null for the last healthy one before this
  */
 export function rollBack(
-  c: Asking & Named,
+  c: ChangeContext & NamedCall,
   number: string | null,
   frontPorts: PortRange | null,
-  look: Timer<null>,
+  reconcileTimer: Timer<null>,
 ) {
-  const deployment = knownIn(c);
+  const deployment = requireDeployment(c);
   const { spec } = deployment;
-  const former = formerIn(versionToRun(c, deployment, number));
-  const back = { ...deployment, ...former, by: c.caller, changedMs: c.now, wasHealthy: true };
-  const { front, closed } = frontsOnReturn(spec, former.spec);
-  const kept = { replicas: spec.replicas, ...(front.length > 0 && { front }) };
-  const wanted = specOf({ ...former.spec, ...kept }, c.refuse);
-  requireFreeFronts(c, deployment.name, wanted, frontPorts);
-  const shown = run(c, { ...back, spec: wanted }, look);
+  const former = toRollbackVersion(versionToRun(c, deployment, number));
+  const restored = { ...deployment, ...former, by: c.caller, changedMs: c.now, wasHealthy: true };
+  const { front, closed } = frontsAfterRollback(spec, former.spec);
+  const retained = { replicas: spec.replicas, ...(front.length > 0 && { front }) };
+  const targetSpec = parseSpec({ ...former.spec, ...retained }, c.refuse);
+  requireFreeFronts(c, deployment.name, targetSpec, frontPorts);
+  const view = applyDeployment(c, { ...restored, spec: targetSpec }, reconcileTimer);
   for (const { at, port } of closed) {
     const text = `the rollback closed the front ${at}: this version has no port ${port}`;
-    note(c, deployment.name, { text });
+    recordEvent(c, deployment.name, { text });
   }
-  return { ...shown, closedFronts: closed };
+  return { ...view, closedFronts: closed };
 }
 
-function versionToRun(c: Asking, deployment: Deployment, number: string | null): Former {
+function versionToRun(
+  c: ChangeContext,
+  deployment: Deployment,
+  number: string | null,
+): PreviousVersion {
   const { name } = deployment;
   const all = healthyVersions(c, deployment);
   const found =
@@ -149,9 +170,9 @@ function versionToRun(c: Asking, deployment: Deployment, number: string | null):
   if (found !== undefined) return found;
   const numbers = all.map((each) => each.number).join(", ");
   if (number !== null) {
-    const kept = all.length === 0 ? "none was healthy yet" : `expected one of ${numbers}`;
+    const hint = all.length === 0 ? "none was healthy yet" : `expected one of ${numbers}`;
     return c.refuse(404, "version.unknown", {
-      detail: `${name} has no such version: ${kept}`,
+      detail: `${name} has no such version: ${hint}`,
       name,
     });
   }
@@ -162,33 +183,44 @@ function versionToRun(c: Asking, deployment: Deployment, number: string | null):
 }
 
 /** Has a volume's member delete it. @param isForced also if a replica uses it, which is then replaced */
-export function removeVolume(c: Asking, key: string, isForced: boolean, look: Timer<null>): void {
+export function removeVolume(
+  c: ChangeContext,
+  key: string,
+  isForced: boolean,
+  reconcileTimer: Timer<null>,
+): void {
   requireSignedIn(c);
   const unknown = "expected a volume that `deployment volumes` or GET /api/v1/volumes lists";
   const volume = c.volumes.get(key) ?? c.refuse(404, "volume.unknown", { detail: unknown });
   const { id, deployment, member } = volume;
-  const user = userOf(c, volume);
+  const user = findVolumeUser(c, volume);
   if (user !== undefined && !isForced) {
-    const detail = `replica ${user.id} at ${nameOf(c, member)} uses ${id}: with --force (?force=true) it ends, and the next one begins without this data`;
+    const detail = `replica ${user.id} at ${memberName(c, member)} uses ${id}: with --force (?force=true) it ends, and the next one begins without this data`;
     c.refuse(409, "volume.used", { detail });
   }
   if (user !== undefined) stop(c, user);
   // A member that has left reports nothing. The data stays on its machine.
   if (c.cluster.members.includes(member)) c.volumes.set(key, { ...volume, wanted: false });
   else c.volumes.delete(key);
-  note(c, deployment, { member, text: `${c.caller ?? "somebody"} removed the volume ${id}` });
-  lookSoon(c, look);
+  recordEvent(c, deployment, {
+    member,
+    text: `${c.caller ?? "somebody"} removed the volume ${id}`,
+  });
+  scheduleReconcile(c, reconcileTimer);
 }
 
 /** The client's own fields, without defaults, merged over the existing deployment. */
-export function amended(c: Pick<DeploymentCall, "deployments" | "sent" | "refuse">, name: string) {
-  const { name: _name, ...given } = fromSnakeCase(deploymentSpec, c.sent.body) as {
+export function mergeSpec(
+  c: Pick<DeploymentCall, "deployments" | "sent" | "refuse">,
+  name: string,
+) {
+  const { name: _name, ...fields } = fromSnakeCase(deploymentSpec, c.sent.body) as {
     readonly name?: string;
   };
-  return specOf(over(c.deployments.get(name)?.spec, given), c.refuse);
+  return parseSpec(mergeFields(c.deployments.get(name)?.spec, fields), c.refuse);
 }
 
-function specOf(fields: object, refuse: Named["refuse"]): DeploymentSpec {
+function parseSpec(fields: object, refuse: NamedCall["refuse"]): DeploymentSpec {
   const read = deploymentSpec.safeParse(fields);
   if (read.success) return read.data;
   const problems = read.error.issues.map(
@@ -198,8 +230,8 @@ function specOf(fields: object, refuse: Named["refuse"]): DeploymentSpec {
 }
 
 /** The deployment after a change. If its template changes, its replicas get a new generation. */
-export function change(
-  c: Books,
+export function buildDeployment(
+  c: DeploymentTables,
   name: string,
   spec: DeploymentSpec,
   by: string | null,
@@ -210,14 +242,14 @@ export function change(
     sameTemplate(before.spec, spec) &&
     // Each replica keeps the policy under which it began.
     JSON.stringify(before.spec.policy) === JSON.stringify(spec.policy);
-  const isFixed = /^sha256:|@sha256:/.test(spec.image);
+  const isPinned = /^sha256:|@sha256:/.test(spec.image);
   // The tag may mean another image by now, but nobody asked for that.
-  const kept = before?.spec.image === spec.image ? before.image : null;
+  const previousImage = before?.spec.image === spec.image ? before.image : null;
   return {
     name,
     spec,
     by,
-    image: isFixed ? spec.image : kept,
+    image: isPinned ? spec.image : previousImage,
     generation: isSame ? before.generation : c.index,
     createdMs: before?.createdMs ?? c.now,
     changedMs: c.now,

@@ -1,29 +1,34 @@
-/** Applies a member's sign of life to the state. */
+/** Applies a member's heartbeat to the replicated state. */
 import type { Timer } from "../../framework/service.ts";
-import { lookSoon } from "./placement.ts";
-import { isWell } from "./rollout.ts";
+import { scheduleReconcile } from "./placement.ts";
+import { isHealthyOrDone } from "./rollout.ts";
 import { lostMs } from "./silence.ts";
 import {
-  type Books,
-  bootOf,
+  type DeploymentTables,
+  type Heartbeat,
   type Member,
-  note,
+  parseBootId,
   type Replica,
-  type Sign,
+  recordEvent,
   setWaiting,
 } from "./tables.ts";
 import { markUsed } from "./volumes.ts";
 
-/** Most images in one log entry, which also holds their deployments. Members repeat the rest. */
+/** Maximum number of images per log entry, which also holds their deployments. Members send the rest again. */
 const imagesMax = 32;
 
-export function onReport(c: Books, by: string, sign: Sign, look: Timer<null>): void {
-  const { beat, endpoint, capacity, sealed, reason, replicas, gone, images, silent } = sign;
+export function onReport(
+  c: DeploymentTables,
+  by: string,
+  heartbeat: Heartbeat,
+  reconcileTimer: Timer<null>,
+): void {
+  const { beat, endpoint, capacity, sealed, reason, replicas, gone, images, silent } = heartbeat;
   const before = c.members.get(by);
   const slot = c.cluster.slots[by] ?? null;
   const name = c.cluster.names?.[by] ?? before?.name;
-  const boot = bootOf(beat);
-  const isNewBoot = before === undefined || bootOf(before.beat) !== boot;
+  const boot = parseBootId(beat);
+  const isNewBoot = before === undefined || parseBootId(before.beat) !== boot;
   const heardSince = isNewBoot ? c.index : before.heardSince;
   const standing = before?.standing ?? "member";
   const reported = {
@@ -40,46 +45,51 @@ export function onReport(c: Books, by: string, sign: Sign, look: Timer<null>): v
     standing,
   };
   c.members.set(by, reported);
-  const isNews =
+  const isChanged =
     (before?.silentMs ?? lostMs) >= lostMs ||
     before?.reason !== reason ||
     before?.sealed?.memoryMb !== sealed?.memoryMb ||
     before?.capacity?.cpu !== capacity?.cpu ||
     before?.capacity?.memoryMb !== capacity?.memoryMb;
-  let hasChanged = isNews;
-  for (const [place, report] of Object.entries(replicas)) {
-    const replica = c.replicas.get(place);
+  let hasChanged = isChanged;
+  for (const [replicaKey, report] of Object.entries(replicas)) {
+    const replica = c.replicas.get(replicaKey);
     // A lost replica was already replaced. What is left of it is stopped, whatever the member says.
     if (replica?.member !== by || replica.state === "lost") continue;
     const state = replica.wanted ? report.state : "stopping";
     const updated = { ...replica, ...report, state, boot: replica.boot ?? boot };
     if (replica.state !== state) {
-      c.replicas.set(place, { ...updated, sinceMs: c.now });
+      c.replicas.set(replicaKey, { ...updated, sinceMs: c.now });
       const { id, deployment, member } = replica;
-      note(c, deployment, { replica: id, member, state, text: report.reason });
-      hearOfHealth(c, replica, { ...report, state });
+      recordEvent(c, deployment, { replica: id, member, state, text: report.reason });
+      applyHealthReport(c, replica, { ...report, state });
       hasChanged = true;
-    } else c.replicas.set(place, updated);
+    } else c.replicas.set(replicaKey, updated);
   }
-  for (const place of gone) {
-    const replica = c.replicas.get(place);
+  for (const replicaKey of gone) {
+    const replica = c.replicas.get(replicaKey);
     if (replica?.member !== by) continue;
-    // Another boot was heard just before. It may have begun the replica since this one looked.
+    // Another boot was heard just before. It may have started the replica since this boot last checked.
     if (replica.atMostOnce && isNewBoot) continue;
-    c.replicas.delete(place);
+    c.replicas.delete(replicaKey);
     hasChanged = true;
   }
-  hearOfVolumes(c, by, sign);
+  applyVolumeReports(c, by, heartbeat);
   for (const [name, image] of Object.entries(images).slice(0, imagesMax)) {
-    hasChanged = hearOfImage(c, by, name, image) || hasChanged;
+    hasChanged = applyImageReport(c, by, name, image) || hasChanged;
   }
-  const isLeft = seeWhoLeaves(c);
-  if (hearOfSilence(c, silent) || isLeft || hasChanged) lookSoon(c, look);
+  const hasStandingChanged = updateStandings(c);
+  if (applySilenceReports(c, silent) || hasStandingChanged || hasChanged)
+    scheduleReconcile(c, reconcileTimer);
 }
 
-function hearOfVolumes(c: Books, by: string, { replicas, deletedVolumes = [] }: Sign): void {
-  for (const [place, { state, exitCode }] of Object.entries(replicas)) {
-    const replica = c.replicas.get(place);
+function applyVolumeReports(
+  c: DeploymentTables,
+  by: string,
+  { replicas, deletedVolumes = [] }: Heartbeat,
+): void {
+  for (const [replicaKey, { state, exitCode }] of Object.entries(replicas)) {
+    const replica = c.replicas.get(replicaKey);
     if (replica?.member === by && (state === "healthy" || exitCode !== null)) markUsed(c, replica);
   }
   for (const key of deletedVolumes) {
@@ -88,50 +98,53 @@ function hearOfVolumes(c: Books, by: string, { replicas, deletedVolumes = [] }: 
   }
 }
 
-/** Changes of the contract trigger nothing here. @returns whether anything changed */
-function seeWhoLeaves(c: Books): boolean {
+/**
+ * Updates each member's standing, because changes on the contract trigger nothing here.
+ * @returns whether anything changed
+ */
+function updateStandings(c: DeploymentTables): boolean {
   const { members, departing } = c.cluster;
-  const standingOf = (member: string): Member["standing"] => {
+  const currentStanding = (member: string): Member["standing"] => {
     if (!members.includes(member)) return "removed";
     return departing.includes(member) ? "departing" : "member";
   };
   const changed = [...c.members.entries()].flatMap(([, changedMember]) => {
-    const standing = standingOf(changedMember.member);
+    const standing = currentStanding(changedMember.member);
     return standing === changedMember.standing ? [] : [{ ...changedMember, standing }];
   });
   for (const changedMember of changed) c.members.set(changedMember.member, changedMember);
   return changed.length > 0;
 }
 
-function hearOfHealth(
-  c: Books,
+function applyHealthReport(
+  c: DeploymentTables,
   { deployment: name, generation }: Replica,
   replica: Pick<Replica, "state" | "exitCode">,
 ): void {
   const deployment = c.deployments.get(name);
   if (deployment?.generation !== generation || deployment.wasHealthy) return;
-  if (isWell(replica, deployment.spec))
+  if (isHealthyOrDone(replica, deployment.spec))
     c.deployments.set(name, { ...deployment, wasHealthy: true });
 }
 
 /** @returns whether anything changed */
-function hearOfImage(
-  c: Books,
+function applyImageReport(
+  c: DeploymentTables,
   member: string,
   name: string,
-  { generation, image, reason }: Sign["images"][string],
+  { generation, image, reason }: Heartbeat["images"][string],
 ): boolean {
   const deployment = c.deployments.get(name);
   if (deployment?.generation !== generation || deployment.image !== null) return false;
-  const isNews = setWaiting(c, name, reason);
+  const isChanged = setWaiting(c, name, reason);
   if (image !== null) c.deployments.set(name, { ...deployment, image });
-  else if (!isNews) return false;
-  note(c, name, { member, text: reason ?? `${deployment.spec.image} is ${image}` });
+  else if (!isChanged) return false;
+  recordEvent(c, name, { member, text: reason ?? `${deployment.spec.image} is ${image}` });
   return true;
 }
 
 /** @returns whether anything changed */
-function hearOfSilence(c: Books, silent: Sign["silent"]): boolean {
+function applySilenceReports(c: DeploymentTables, silent: Heartbeat["silent"]): boolean {
   const longer = Object.entries(silent).flatMap(([member, { beat, ms }]) => {
     const known = c.members.get(member);
     // The reporting member may have seen less than this leader.

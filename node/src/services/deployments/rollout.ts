@@ -1,7 +1,7 @@
 /** Decides which replicas to start and stop next, until the wanted state is reached. Pure. */
-import type { Deployment, Former, Replica } from "./tables.ts";
+import type { Deployment, PreviousVersion, Replica } from "./tables.ts";
 
-export type Step = {
+export type RolloutStep = {
   /** How many more replicas to start, as far as there is room. */
   readonly start: number;
   /** How many more of the former version to start, because it has to serve until the new one can. */
@@ -11,9 +11,9 @@ export type Step = {
   readonly mayRun: Replica | null;
 };
 
-type Known = {
+type RolloutContext = {
   /** The last other version that was healthy; null if there was none. */
-  readonly former: Former | null;
+  readonly former: PreviousVersion | null;
   /** Members that are about to leave. Their replicas are replaced like those of an old version. */
   readonly departing: readonly string[];
   /** false if no more replicas can be placed. Then, without `maxUnavailable`, one of the old ones makes room. */
@@ -29,21 +29,21 @@ type Known = {
 export function nextStep(
   { spec, generation, image, wasHealthy }: Deployment,
   replicas: readonly Replica[],
-  { former, departing, hasRoom = true }: Known,
-): Step {
+  { former, departing, hasRoom = true }: RolloutContext,
+): RolloutStep {
   const wanted = replicas.filter((each) => each.wanted);
   const isCurrent = (each: Replica) =>
     each.generation === generation && (!departing.includes(each.member) || isDone(each, spec));
   const [current, old] = [wanted.filter(isCurrent), wanted.filter((each) => !isCurrent(each))];
-  const worstFirst = inOrder(spec);
+  const worstFirst = sortWorstFirst(spec);
   const surplus = worstFirst(current).slice(0, Math.max(0, current.length - spec.replicas));
   const missing = image === null ? 0 : Math.max(0, spec.replicas - current.length);
   // A task that was replaced is not started again.
-  const isKept = !wasHealthy && former?.spec.policy.restart === "always";
-  const kept = isKept ? Math.min(former.spec.replicas, spec.replicas) : 0;
+  const keepsPreviousVersion = !wasHealthy && former?.spec.policy.restart === "always";
+  const previousCount = keepsPreviousVersion ? Math.min(former.spec.replicas, spec.replicas) : 0;
   if (spec.policy.atMostOnce) {
     const stop = image === null ? surplus : [...old, ...surplus];
-    const restore = image === null && replicas.length === 0 ? kept : 0;
+    const restore = image === null && replicas.length === 0 ? previousCount : 0;
     if (missing === 0 || replicas.length === 0) {
       return { start: missing, restore, stop, mayRun: null };
     }
@@ -52,16 +52,16 @@ export function nextStep(
   }
   // Until their replacement's image is known, the old ones are all there is.
   const maxUnavailable = image === null ? 0 : (spec.update.maxUnavailable ?? (hasRoom ? 0 : 1));
-  const least = Math.max(0, spec.replicas - maxUnavailable);
+  const availableMin = Math.max(0, spec.replicas - maxUnavailable);
   // A proven replica that is briefly unhealthy is worth more than a new one that never was healthy.
   const proven = [former?.generation, ...(wasHealthy ? [generation] : [])];
-  const isOfUse = (each: Replica) => each.state === "healthy" || proven.includes(each.generation);
-  const useful = old.filter(isOfUse);
-  const useless = image === null && spec.replicas > 0 ? [] : old.filter((each) => !isOfUse(each));
-  const well = current.filter((each) => isWell(each, spec)).length;
-  const serving = useful.length + Math.min(well, spec.replicas);
-  const spare = worstFirst(useful).slice(0, Math.max(0, serving - least));
-  const restore = Math.max(0, Math.min(kept, least) - serving);
+  const isUseful = (each: Replica) => each.state === "healthy" || proven.includes(each.generation);
+  const useful = old.filter(isUseful);
+  const useless = image === null && spec.replicas > 0 ? [] : old.filter((each) => !isUseful(each));
+  const healthyCount = current.filter((each) => isHealthyOrDone(each, spec)).length;
+  const serving = useful.length + Math.min(healthyCount, spec.replicas);
+  const spare = worstFirst(useful).slice(0, Math.max(0, serving - availableMin));
+  const restore = Math.max(0, Math.min(previousCount, availableMin) - serving);
   const left = wanted.length - surplus.length - useless.length - spare.length;
   const start = Math.max(0, Math.min(missing, spec.replicas + 1 - left - restore));
   return { start, restore, stop: [...surplus, ...useless, ...spare], mayRun: null };
@@ -74,12 +74,13 @@ type Policy = { readonly policy: Pick<Deployment["spec"]["policy"], "restart"> }
 export const isDone = ({ state, exitCode }: RunState, { policy }: Policy): boolean =>
   state === "exited" && exitCode === 0 && policy.restart !== "always";
 
-/** It is in the state that its owner wants. */
-export const isWell = (replica: RunState, spec: Policy): boolean =>
+/** Whether the replica is in the state that its owner wants. */
+export const isHealthyOrDone = (replica: RunState, spec: Policy): boolean =>
   replica.state === "healthy" || isDone(replica, spec);
 
-const inOrder = (spec: Policy) => (replicas: readonly Replica[]) =>
+const sortWorstFirst = (spec: Policy) => (replicas: readonly Replica[]) =>
   // Among equals the newest comes first, because older ones are better proven.
   [...replicas].sort(
-    (a, b) => Number(isWell(a, spec)) - Number(isWell(b, spec)) || b.sinceMs - a.sinceMs,
+    (a, b) =>
+      Number(isHealthyOrDone(a, spec)) - Number(isHealthyOrDone(b, spec)) || b.sinceMs - a.sinceMs,
   );

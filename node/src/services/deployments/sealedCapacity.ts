@@ -21,7 +21,7 @@ import { secp256k1 } from "@noble/curves/secp256k1";
 import { sha512 } from "@noble/hashes/sha2";
 import { hexToBytes } from "@noble/hashes/utils";
 import { z } from "../../framework/service.ts";
-import { amountMax, amountOf, pointOf } from "./sealedCapacity/amounts.ts";
+import { amountMax, amountToPoint, pointToAmount } from "./sealedCapacity/amounts.ts";
 
 const { Point } = secp256k1;
 const { Fn } = Point;
@@ -33,8 +33,8 @@ export const sealedAmount = z
 const pointDigits = 66;
 
 /** @param secret 32 bytes, hex @returns the key for `sealAmount`: a point, compressed, in hex */
-export function publicKeyOf(secret: string): string {
-  return Point.BASE.multiply(privateKeyOf(secret)).toHex();
+export function derivePublicKey(secret: string): string {
+  return Point.BASE.multiply(derivePrivateKey(secret)).toHex();
 }
 
 /**
@@ -47,13 +47,13 @@ export function sealAmount(publicKey: string, amount: number): string {
   }
   const random = Fn.fromBytes(secp256k1.utils.randomSecretKey());
   const mask = Point.fromHex(publicKey).multiply(random);
-  return Point.BASE.multiply(random).toHex() + mask.add(pointOf(amount)).toHex();
+  return Point.BASE.multiply(random).toHex() + mask.add(amountToPoint(amount)).toHex();
 }
 
 /** @param amount a whole number @throws Error for any other number, or an invalid sealed amount */
 export function add(sealed: string, amount: number): string {
   const masked = Point.fromHex(sealed.slice(pointDigits));
-  return sealed.slice(0, pointDigits) + masked.add(pointOf(amount)).toHex();
+  return sealed.slice(0, pointDigits) + masked.add(amountToPoint(amount)).toHex();
 }
 
 /** Like `add`. It may subtract more than there is. */
@@ -67,16 +67,16 @@ export function subtract(sealed: string, amount: number): string {
  * @param secret 32 bytes, hex
  * @returns below 0 if more was subtracted than there was; null if it is beyond 2^24 either way, or sealed to another
  * key
- * @throws by its promise: Error for an invalid sealed amount
+ * Rejects with an Error for an invalid sealed amount
  */
-export async function open(secret: string, sealed: string): Promise<number | null> {
+export async function openAmount(secret: string, sealed: string): Promise<number | null> {
   await endOfTurn();
   const masked = Point.fromHex(sealed.slice(pointDigits));
   const random = Point.fromHex(sealed.slice(0, pointDigits));
-  return amountOf(masked.subtract(random.multiply(privateKeyOf(secret))));
+  return pointToAmount(masked.subtract(random.multiply(derivePrivateKey(secret))));
 }
 
 /** Reduced from twice as many bits as the key has, so that all keys are equally likely. */
-function privateKeyOf(secret: string): bigint {
+function derivePrivateKey(secret: string): bigint {
   return Fn.fromBytes(mapHashToField(sha512(hexToBytes(secret)), Fn.ORDER));
 }

@@ -6,20 +6,20 @@
 import { z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import { sealedCapacity, type verdict } from "./sealedCapacity/schema.ts";
-import { open, publicKeyOf, sealAmount, subtract } from "./sealedCapacity.ts";
+import { derivePublicKey, openAmount, sealAmount, subtract } from "./sealedCapacity.ts";
 import type { Capacity, Member, Replica } from "./tables.ts";
 
 /** The name of the secret to which they are sealed. */
 export const capacityKey = "capacity";
 
-const hundredths = (cpu: number): number => Math.round(cpu * 100);
+const toHundredths = (cpu: number): number => Math.round(cpu * 100);
 
 type Sealed = z.output<typeof sealedCapacity>;
 
 /** @param secret 32 bytes, hex, the same at every member @param capacity in whole MB */
 export function sealCapacity(secret: string, { cpu, memoryMb }: Capacity): Sealed {
-  const key = publicKeyOf(secret);
-  return { cpu: sealAmount(key, hundredths(cpu)), memoryMb: sealAmount(key, memoryMb) };
+  const key = derivePublicKey(secret);
+  return { cpu: sealAmount(key, toHundredths(cpu)), memoryMb: sealAmount(key, memoryMb) };
 }
 
 export type Verdict = z.output<typeof verdict>;
@@ -33,14 +33,14 @@ export type Question = z.output<typeof question>;
 export const questions = z.array(question);
 
 /** The key of a verdict. */
-export const placeOf = ({ member, needs }: Pick<Question, "member" | "needs">): string =>
+export const verdictKey = ({ member, needs }: Pick<Question, "member" | "needs">): string =>
   `${member}/${needs.cpu}/${needs.memoryMb}`;
 
 /**
  * @param held the replicas that the member already has
  * @returns whether it has room for one more, or the question that has to be asked
  */
-export function roomAt(
+export function checkSealedRoom(
   verdicts: Rows<Verdict>,
   { member, sealed }: Pick<Member, "member"> & { readonly sealed: Sealed },
   held: readonly Replica[],
@@ -49,30 +49,30 @@ export function roomAt(
   const sum = (resource: keyof Capacity) =>
     held.reduce((all, { resources }) => all + resources[resource], 0);
   const left = {
-    cpu: subtract(sealed.cpu, hundredths(sum("cpu"))),
+    cpu: subtract(sealed.cpu, toHundredths(sum("cpu"))),
     memoryMb: subtract(sealed.memoryMb, sum("memoryMb")),
   };
   const question = { member, needs, left };
-  const known = verdicts.get(placeOf(question));
+  const known = verdicts.get(verdictKey(question));
   if (known?.left.cpu !== left.cpu || known.left.memoryMb !== left.memoryMb) return question;
   return known.hasRoom ?? false;
 }
 
 /** Answers the questions, as an effect. @param secret the same as for `sealCapacity` */
-export async function compare(
+export async function evaluateCapacityQuestions(
   questions: readonly Question[],
   secret: string,
 ): Promise<readonly (Question & { readonly hasRoom: boolean })[]> {
-  const judged = [];
+  const verdicts = [];
   for (const each of questions) {
     const { needs, left } = each;
     // A text that cannot be opened means no room. Otherwise the question would be asked for ever.
     const [cpu, memoryMb] = await Promise.all([
-      open(secret, left.cpu).catch(() => null),
-      open(secret, left.memoryMb).catch(() => null),
+      openAmount(secret, left.cpu).catch(() => null),
+      openAmount(secret, left.memoryMb).catch(() => null),
     ]);
-    const hasRoom = (cpu ?? -1) >= hundredths(needs.cpu) && (memoryMb ?? -1) >= needs.memoryMb;
-    judged.push({ ...each, hasRoom });
+    const hasRoom = (cpu ?? -1) >= toHundredths(needs.cpu) && (memoryMb ?? -1) >= needs.memoryMb;
+    verdicts.push({ ...each, hasRoom });
   }
-  return judged;
+  return verdicts;
 }

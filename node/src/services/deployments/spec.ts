@@ -1,4 +1,4 @@
-/** The wanted state of a deployment, as its owner declares it. */
+/** The desired state of a deployment, as its owner declares it. */
 import { posix } from "node:path";
 import { z } from "../../framework/service.ts";
 import { sealedBy } from "../sealedEnv.ts";
@@ -21,15 +21,15 @@ const volumeName = z
   .string()
   .regex(/^[a-zA-Z0-9][\w.-]{0,39}$/, "expected at most 40 letters, digits and _.-, such as data");
 /** A URL's path, with characters that a request line can hold. */
-const target = z
+const urlPath = z
   .string()
   .max(4_096)
   .regex(/^\/[\x21-\x7e]*$/, "expected a path without spaces, such as /health");
 const hostName = z
   .string()
   .regex(/^[\w.-]{1,253}(:\d{1,5})?$/, "expected a host's name, such as shop.example");
-const word = z.string().regex(/^[^\0]*$/, "expected no NUL");
-const listed = <Item extends z.ZodType>(item: Item, most = 64) => z.array(item).max(most);
+const textWithoutNul = z.string().regex(/^[^\0]*$/, "expected no NUL");
+const boundedList = <Item extends z.ZodType>(item: Item, limit = 64) => z.array(item).max(limit);
 
 /** For programs that start as root and continue as another user. None of them reaches outside a container. */
 export const capabilities = [
@@ -42,7 +42,7 @@ export const capabilities = [
   "SETUID",
 ] as const;
 
-const often = {
+const healthTiming = {
   everyMs: z.int().min(100).max(3_600_000).default(5_000),
   timeoutMs: z.int().min(100).max(60_000).default(2_000),
   /** After so many failures in a row, it is unhealthy and is restarted. */
@@ -55,18 +55,22 @@ const health = z.discriminatedUnion("kind", [
   z.strictObject({
     kind: z.literal("http"),
     port,
-    path: target.default("/"),
+    path: urlPath.default("/"),
     /** The header `Host`, for a server that answers only to its own name. */
     host: hostName.optional(),
-    ...often,
+    ...healthTiming,
   }),
-  z.strictObject({ kind: z.literal("tcp"), port, ...often }),
+  z.strictObject({ kind: z.literal("tcp"), port, ...healthTiming }),
   /** A command inside the container, which has to exit with 0. */
-  z.strictObject({ kind: z.literal("exec"), command: listed(word).min(1), ...often }),
+  z.strictObject({
+    kind: z.literal("exec"),
+    command: boundedList(textWithoutNul).min(1),
+    ...healthTiming,
+  }),
 ]);
 export type Health = z.output<typeof health>;
 
-/** Each variable costs the leader some time at every look. */
+/** Each variable costs the leader some time in every reconciliation. */
 const variablesMax = 500;
 /** Engines return the whole command of each container whenever they list them. */
 const commandBytesMax = 32_768;
@@ -74,7 +78,7 @@ const commandBytesMax = 32_768;
 const specBytesMax = 131_072;
 
 /** Engines mount their own files there, so these cannot be folders. */
-const enginesFiles = ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"];
+const engineFiles = ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"];
 const expectedImage = "expected an image, such as nginx@sha256:… or nginx:1.29";
 
 /**
@@ -92,21 +96,27 @@ const template = {
       expectedImage,
     ),
   /** Replaces the image's own command, which its entrypoint gets as arguments. */
-  command: listed(word.max(16_384)).default([]),
+  command: boundedList(textWithoutNul.max(16_384)).default([]),
   /** Replaces the image's entrypoint, and then its command is dropped too. Empty: the image's own. */
-  entrypoint: listed(word.max(16_384)).optional(),
+  entrypoint: boundedList(textWithoutNul.max(16_384)).optional(),
   env: z
-    .record(z.string().regex(/^[^=\0]+$/, "expected a name without = and NUL"), word.max(65_536))
+    .record(
+      z.string().regex(/^[^=\0]+$/, "expected a name without = and NUL"),
+      textWithoutNul.max(65_536),
+    )
     .refine((env) => Object.keys(env).length <= variablesMax, `expected at most ${variablesMax}`)
     .default({}),
   /** More variables, which only members can read. They take precedence over `env`. */
   sealedEnv: sealedBy("deploy --secret").nullable().default(null),
   /** A replica without ports has no network. `published`: on the member; null for any free port. */
-  ports: listed(z.strictObject({ port, published: port.nullable().default(null) }), 16).default([]),
+  ports: boundedList(
+    z.strictObject({ port, published: port.nullable().default(null) }),
+    16,
+  ).default([]),
   /** Whether it may open connections to the outside. */
   egress: z.boolean().default(false),
   /** Deployments that it connects to: `NAME.cluster` leads to its member's fronts. */
-  uses: listed(deploymentName, 16).optional(),
+  uses: boundedList(deploymentName, 16).optional(),
   resources: z
     .strictObject({
       cpu: z.number().min(0.01).max(1_024).default(0.5),
@@ -114,28 +124,28 @@ const template = {
     })
     .prefault({}),
   /** Folders that it may write to. They are in memory, count towards its limit, and are lost with the container. */
-  writable: listed(folder).default([]),
+  writable: boundedList(folder).default([]),
   /** Like `writable`, but programs and libraries in them may be run. It may name `/tmp`. */
-  executable: listed(folder).optional(),
+  executable: boundedList(folder).optional(),
   /** Folders on its member's disk, which outlast the container. The replica stays with that member. */
-  volumes: listed(z.strictObject({ name: volumeName, path: folder }), 8).optional(),
-  capabilities: listed(z.enum(capabilities)).default([]),
+  volumes: boundedList(z.strictObject({ name: volumeName, path: folder }), 8).optional(),
+  capabilities: boundedList(z.enum(capabilities)).default([]),
   health: health.nullable().default(null),
 };
-export const templateOf = z.object(template);
-export type Template = z.output<typeof templateOf>;
+export const templateSchema = z.object(template);
+export type Template = z.output<typeof templateSchema>;
 
 const fields = z.strictObject({
   replicas: z.int().min(0).max(100).default(1),
   ...template,
   /** Every member listens at `at`, and passes connections to `port` of a healthy replica. */
-  front: listed(z.strictObject({ port, at: port }), 16).optional(),
+  front: boundedList(z.strictObject({ port, at: port }), 16).optional(),
   /** A login at the image's registry, which only members can read. A new one replaces no replicas. */
   registryAuth: sealedBy("deploy --registry-auth").nullable().default(null),
   constraints: z
     .strictObject({
       /** The wallets of the only members that it may run on; empty for any member. */
-      members: listed(address).default([]),
+      members: boundedList(address).default([]),
     })
     .prefault({}),
   /** Replicas go to different members where possible. With `require`, they wait for one instead. */
@@ -165,53 +175,53 @@ const fields = z.strictObject({
  * The specification as it is stored, which may have been written under fewer checks. The checks below apply only to new
  * requests, so that deployments of older releases stay readable.
  */
-export const keptSpec = fields;
-export type DeploymentSpec = z.output<typeof keptSpec>;
+export const storedSpec = fields;
+export type DeploymentSpec = z.output<typeof storedSpec>;
 
 const variables = fields.shape.env.unwrap();
 const requestSchema = fields.extend({
   env: z
-    .preprocess((given: z.input<typeof variables>, { addIssue }) => {
+    .preprocess((input: z.input<typeof variables>, { addIssue }) => {
       // `z.record` would silently drop it.
-      const isLost = given instanceof Object && Object.hasOwn(given, "__proto__");
+      const isLost = input instanceof Object && Object.hasOwn(input, "__proto__");
       if (isLost) addIssue("expected variables with other names than __proto__");
-      return given;
+      return input;
     }, variables)
     .default({}),
 });
 
-const bytesIn = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
+const jsonBytes = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
 
 /** Adds an issue for combinations that can never work, even if each part is valid. */
-function requirePossible(wanted: DeploymentSpec, { addIssue }: z.RefinementCtx): void {
-  const { replicas, policy, ports, health, command, entrypoint = [] } = wanted;
+function checkCombinations(spec: DeploymentSpec, { addIssue }: z.RefinementCtx): void {
+  const { replicas, policy, ports, health, command, entrypoint = [] } = spec;
   const refuse = (path: string, message: string) =>
     addIssue({ code: "custom", path: path === "" ? [] : path.split("."), message });
-  const requireAtMost = (most: number, path: string, bytes: number) => {
-    if (bytes > most) refuse(path, `expected at most ${most} bytes of JSON in all, got ${bytes}`);
+  const requireAtMost = (limit: number, path: string, bytes: number) => {
+    if (bytes > limit) refuse(path, `expected at most ${limit} bytes of JSON in all, got ${bytes}`);
   };
-  requireAtMost(commandBytesMax, "command", bytesIn([...entrypoint, ...command]));
-  requireAtMost(specBytesMax, "", bytesIn(wanted));
+  requireAtMost(commandBytesMax, "command", jsonBytes([...entrypoint, ...command]));
+  requireAtMost(specBytesMax, "", jsonBytes(spec));
   if (policy.atMostOnce && replicas > 1) {
     refuse("replicas", "expected at most 1 with policy.atMostOnce");
   }
-  const { writable, executable = [], volumes = [] } = wanted;
+  const { writable, executable = [], volumes = [] } = spec;
   const onDisk = volumes.map(({ path }) => path);
   for (const [field, folders] of Object.entries({ writable, executable, volumes: onDisk })) {
     if (folders.some((path) => posix.normalize(path) !== path)) {
       // Engines resolve such paths, which could lead to a folder that no workload may have.
       refuse(field, "expected folders without //, /./ and /../");
     }
-    const file = folders.find((path) => enginesFiles.includes(path));
+    const file = folders.find((path) => engineFiles.includes(path));
     if (file !== undefined) refuse(field, `expected folders: ${file} is a file`);
   }
-  for (const problem of problemsOfVolumes(wanted)) refuse("volumes", problem);
+  for (const problem of findVolumeProblems(spec)) refuse("volumes", problem);
   const published = ports.flatMap((each) => each.published ?? []);
   const own = ports.map((each) => each.port);
   if (new Set(published).size < published.length || new Set(own).size < own.length) {
     refuse("ports", "expected each port once");
   }
-  const { front = [] } = wanted;
+  const { front = [] } = spec;
   if (new Set(front.map(({ at }) => at)).size < front.length)
     refuse("front", "expected each `at` once");
   if (front.some((each) => !own.includes(each.port)))
@@ -221,7 +231,7 @@ function requirePossible(wanted: DeploymentSpec, { addIssue }: z.RefinementCtx):
   }
 }
 
-function* problemsOfVolumes({ volumes = [], writable, executable = [], update }: DeploymentSpec) {
+function* findVolumeProblems({ volumes = [], writable, executable = [], update }: DeploymentSpec) {
   const resolved = (path: string) => posix.resolve("/", path);
   const paths = volumes.map(({ path }) => resolved(path));
   const names = volumes.map(({ name }) => name);
@@ -235,10 +245,10 @@ function* problemsOfVolumes({ volumes = [], writable, executable = [], update }:
   }
 }
 
-export const deploymentSpec = requestSchema.superRefine(requirePossible);
+export const deploymentSpec = requestSchema.superRefine(checkCombinations);
 export const namedSpec = requestSchema
   .extend({ name: deploymentName })
-  .superRefine(requirePossible);
+  .superRefine(checkCombinations);
 /** For `POST /deploy`. Whether it is valid depends on what already exists. */
 export const shortSpec = requestSchema.extend({ name: deploymentName.optional() });
 
@@ -247,15 +257,15 @@ export const groups = ["resources", "constraints", "update", "policy"] as const;
 type SpecInput = z.input<typeof deploymentSpec>;
 
 /** The client's fields, merged over the existing ones; `before` is undefined if there are none. */
-export function over(
+export function mergeFields(
   before: DeploymentSpec | undefined,
-  given: Partial<SpecInput>,
+  input: Partial<SpecInput>,
 ): Partial<SpecInput> {
-  const merged = groups.map((group) => [group, { ...before?.[group], ...given[group] }]);
-  return { ...before, ...given, ...Object.fromEntries(merged) };
+  const merged = groups.map((group) => [group, { ...before?.[group], ...input[group] }]);
+  return { ...before, ...input, ...Object.fromEntries(merged) };
 }
 
 /** Two equal templates mean the same containers. */
 export function sameTemplate(a: Template, b: Template): boolean {
-  return JSON.stringify(templateOf.parse(a)) === JSON.stringify(templateOf.parse(b));
+  return JSON.stringify(templateSchema.parse(a)) === JSON.stringify(templateSchema.parse(b));
 }

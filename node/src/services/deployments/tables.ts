@@ -1,4 +1,4 @@
-/** The members' shared state of their workloads: what is wanted, who runs which replica, and how it is. */
+/** The replicated state of workloads: what should run, which member runs which replica, and each replica's state. */
 
 import {
   type CommandContext,
@@ -12,14 +12,14 @@ import type { Rows } from "../../framework/tables.ts";
 import { onChain } from "../events/handlers.ts";
 import { strategies } from "../jobs/strategy.ts";
 import { sealedCapacity, verdict } from "./sealedCapacity/schema.ts";
-import { deploymentName, keptSpec } from "./spec.ts";
+import { deploymentName, storedSpec } from "./spec.ts";
 
 const time = z.number();
-const kept = { guarded: true } as const;
+const guarded = { guarded: true } as const;
 
 const deployment = z.object({
   name: deploymentName,
-  spec: keptSpec,
+  spec: storedSpec,
   /** The resolved image: by digest, or by the id of a local image; null until a member has resolved it. */
   image: z.string().nullable(),
   /** The log index at which its template last changed. Replicas of other generations are replaced. */
@@ -37,7 +37,7 @@ export type Deployment = z.output<typeof deployment>;
 const former = deployment
   .pick({ spec: true, image: true })
   .extend({ generation: z.int().default(0) });
-export type Former = z.output<typeof former>;
+export type PreviousVersion = z.output<typeof former>;
 
 /** A version of a deployment that was healthy. */
 const version = former.extend({
@@ -102,7 +102,7 @@ const replica = z.object({
   stopAfterDisconnectMs: z.number().nullable(),
   /** Nothing replaces it before it has certainly ended. */
   atMostOnce: z.boolean(),
-  /** The boot of its member that began it. If it must be unique, no other may. null: none yet; "": unknown. */
+  /** The boot of its member that started it. If it must be unique, no other may. null: none yet; "": unknown. */
   boot: z.string().nullable().default(""),
   /** The ids of its volumes; absent if it has none. */
   volumes: z.array(z.string()).optional(),
@@ -134,13 +134,13 @@ const member = z.object({
   sealed: sealedCapacity.nullable().default(null),
   /** Why it has no capacity, or what is wrong with it. */
   reason: z.string().max(2_048).nullable(),
-  /** Changes with each sign of life: `BOOT/NTH`. */
+  /** Changes with each heartbeat: `BOOT/NTH`. */
   beat: z.string(),
   /** The log index at which this boot was first heard after another one. */
   heardSince: z.int().default(0),
   /** How long another member has seen no newer beat, by its own monotonic clock. */
   silentMs: z.number().min(0),
-  /** Its standing on the contract, at the last look at all replicas. */
+  /** Its standing on the contract, at the last reconciliation. */
   standing: z.enum(["member", "departing", "removed"]).default("member"),
 });
 export type Member = z.output<typeof member>;
@@ -155,50 +155,50 @@ const undoable = z.object({
   isOverruled: z.boolean().default(false),
 });
 
-const happened = z.object({
+const deploymentEvent = z.object({
   atMs: time,
   replica: z.string().nullable(),
   member: z.string().nullable(),
   state: z.enum(states).nullable(),
   text: z.string().nullable(),
 });
-export type Happened = z.output<typeof happened>;
+export type DeploymentEvent = z.output<typeof deploymentEvent>;
 
-export const books = {
+export const deploymentTables = {
   ...onChain,
   strategies,
-  deployments: table(deployment, kept),
+  deployments: table(deployment, guarded),
   /** Keyed by deployment: why replicas are missing. Separate, because it changes often, and deployments may be long. */
-  waiting: table(z.string(), kept),
+  waiting: table(z.string(), guarded),
   /** Keyed by deployment: the last other version that was healthy. */
-  formers: table(former, kept),
+  formers: table(former, guarded),
   /** Keyed by `NAME/` and the version's number. */
-  versions: table(version, kept),
+  versions: table(version, guarded),
   /** Keyed by `NAME/ID`. They stay when their deployment is removed. */
-  volumes: table(volume, kept),
+  volumes: table(volume, guarded),
   /** Keyed by `NAME/ID`. */
-  replicas: table(replica, kept),
-  members: table(member, kept),
+  replicas: table(replica, guarded),
+  members: table(member, guarded),
   /** Keyed by `NAME/` and the log index. */
-  happenings: table(happened, kept),
+  happenings: table(deploymentEvent, guarded),
   /** Keyed by the contract's events, the newest last: what they changed, in case the chain reverts them. */
-  undoable: table(undoable, kept),
+  undoable: table(undoable, guarded),
   /** Keyed by the member and what a replica needs. */
-  verdicts: table(verdict, kept),
-  /** Whether a look at all deployments is already scheduled. */
-  isLookDue: value(z.boolean(), kept),
+  verdicts: table(verdict, guarded),
+  /** Whether a reconciliation is already scheduled. */
+  isLookDue: value(z.boolean(), guarded),
 };
 
-export type Books = Omit<TimerContext<typeof books, unknown>, "input">;
+export type DeploymentTables = Omit<TimerContext<typeof deploymentTables, unknown>, "input">;
 export type DeploymentCall<Body = unknown, Params = unknown, Query = unknown> = CommandContext<
-  typeof books,
+  typeof deploymentTables,
   Params,
   Query,
   Body
 >;
 
-/** One sign of life of a member. */
-export const sign = z.object({
+/** One heartbeat of a member. */
+export const heartbeat = z.object({
   beat: z.string().max(64),
   endpoint: z.string().max(2_048).optional(),
   capacity: machine.nullable(),
@@ -222,12 +222,12 @@ export const sign = z.object({
   /** Members that have been silent since that beat, and for how long. */
   silent: z.record(z.string(), z.object({ beat: z.string(), ms: z.number() })),
 });
-export type Sign = z.output<typeof sign>;
-export type SignReport = Report<Sign>;
+export type Heartbeat = z.output<typeof heartbeat>;
+export type HeartbeatReport = Report<Heartbeat>;
 
 /** The version of a deployment from which a replica was made, while it is still stored. */
-export function versionOf(
-  c: { readonly deployments: Rows<Deployment>; readonly formers: Rows<Former> },
+export function findReplicaVersion(
+  c: { readonly deployments: Rows<Deployment>; readonly formers: Rows<PreviousVersion> },
   { deployment: name, generation }: Pick<Replica, "deployment" | "generation">,
 ): Deployment | null {
   const deployment = c.deployments.get(name);
@@ -237,45 +237,49 @@ export function versionOf(
 }
 
 /** The oldest come first. */
-export function replicasOf(c: { readonly replicas: Rows<Replica> }, name: string) {
+export function listReplicas(c: { readonly replicas: Rows<Replica> }, name: string) {
   const all = [...c.replicas.entries(`${name}/`)].map(([, replica]) => replica);
   return all.sort((a, b) => Number.parseInt(a.id, 10) - Number.parseInt(b.id, 10));
 }
 
-export function slotOf({ members }: { readonly members: Rows<Member> }, wallet: string) {
+export function findSlot({ members }: { readonly members: Rows<Member> }, wallet: string) {
   return members.get(wallet)?.slot ?? null;
 }
 
 /** The boot that sent the beat. */
-export const bootOf = (beat: string): string => beat.split("/")[0] ?? "";
+export const parseBootId = (beat: string): string => beat.split("/")[0] ?? "";
 
 /** A member's name for people, or its wallet if the name is not known. */
-export function nameOf(c: { readonly members: Rows<Member> }, wallet: string): string {
+export function memberName(c: { readonly members: Rows<Member> }, wallet: string): string {
   return c.members.get(wallet)?.name ?? wallet;
 }
 
 /** @param why replicas of it are missing; null if none are, or they are on their way @returns whether that changed */
-export function setWaiting(c: Books, name: string, why: string | null): boolean {
+export function setWaiting(c: DeploymentTables, name: string, why: string | null): boolean {
   if ((c.waiting.get(name) ?? null) === why) return false;
   if (why === null) c.waiting.delete(name);
   else c.waiting.set(name, why);
   return true;
 }
 
-const happeningsMax = 100;
+const eventsMax = 100;
 
 /** Adds an event for `GET /api/v1/deployments/:name/events`, which keeps the last hundred. */
-export function note(c: Books, name: string, details: Partial<Happened>): void {
+export function recordEvent(
+  c: DeploymentTables,
+  name: string,
+  details: Partial<DeploymentEvent>,
+): void {
   // The last replicas end after their deployment, and nobody would ever delete such events.
   if (!c.deployments.has(name)) return;
   const all = [...c.happenings.entries(`${name}/`)];
-  for (const [id] of all.slice(0, Math.max(0, all.length + 1 - happeningsMax))) {
+  for (const [id] of all.slice(0, Math.max(0, all.length + 1 - eventsMax))) {
     c.happenings.delete(id);
   }
-  const place = `${name}/${String(c.index).padStart(15, "0")}`;
-  const nth = all.filter(([id]) => id.startsWith(place)).length;
+  const keyPrefix = `${name}/${String(c.index).padStart(15, "0")}`;
+  const nth = all.filter(([id]) => id.startsWith(keyPrefix)).length;
   const blank = { replica: null, member: null, state: null, text: null };
-  c.happenings.set(`${place}-${String(nth).padStart(3, "0")}`, {
+  c.happenings.set(`${keyPrefix}-${String(nth).padStart(3, "0")}`, {
     ...blank,
     atMs: c.now,
     ...details,

@@ -4,7 +4,7 @@
  * dstack's gateway has the port in the name, and terminates TLS itself unless an `s` follows it:
  * `https://INSTANCE-8080s.GATEWAY` becomes `https://INSTANCE-PORT.GATEWAY`.
  */
-export function urlFor(endpoint: string, port: number): string {
+export function publishedUrl(endpoint: string, port: number): string {
   const { hostname, port: gatewayPort } = new URL(endpoint);
   const [, instance, domain] = /^([0-9a-f]{40})(?:-\d+[sg]?)?\.(.+)$/.exec(hostname) ?? [];
   return instance === undefined
@@ -13,17 +13,19 @@ export function urlFor(endpoint: string, port: number): string {
 }
 
 /**
- * A member that is away needs its port when it returns. Whatever took the port meanwhile would also get its clients.
+ * A member that is down needs its port when it returns. Whatever took the port meanwhile would also get its clients.
  *
  * @param endpoint the publishing member's @param addresses all members' addresses, `host:port` each
  * @throws Error with the port that belongs to a member
  */
-export function expectFree(
+export function requireNotMemberPort(
   endpoint: string,
   published: readonly number[],
   addresses: readonly string[],
 ): void {
-  const taken = published.find((port) => addresses.includes(new URL(urlFor(endpoint, port)).host));
+  const taken = published.find((port) =>
+    addresses.includes(new URL(publishedUrl(endpoint, port)).host),
+  );
   if (taken === undefined) return;
   throw new Error(`port ${taken} is a member's own: expected another one in ports.published`);
 }

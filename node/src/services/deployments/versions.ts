@@ -1,13 +1,13 @@
 /** The last healthy versions of each deployment, to which it can be rolled back. */
 import { isDeepStrictEqual } from "node:util";
 import type { Rows } from "../../framework/tables.ts";
-import type { Books, Deployment, Former, Version } from "./tables.ts";
+import type { Deployment, DeploymentTables, PreviousVersion, Version } from "./tables.ts";
 
 const versionsMax = 10;
 
-type Stored = { readonly versions: Rows<Version>; readonly formers: Rows<Former> };
+type Stored = { readonly versions: Rows<Version>; readonly formers: Rows<PreviousVersion> };
 
-const keyOf = (name: string, number: number) => `${name}/${String(number).padStart(9, "0")}`;
+const versionKey = (name: string, number: number) => `${name}/${String(number).padStart(9, "0")}`;
 
 /** The versions that were healthy, the oldest first. The present one is stored only when it is replaced. */
 export function healthyVersions(c: Stored, deployment: Deployment): readonly Version[] {
@@ -18,7 +18,8 @@ export function healthyVersions(c: Stored, deployment: Deployment): readonly Ver
     .filter((version) => version.createdMs === createdMs)
     // Settings such as a registry's login change without a new generation.
     .map((version) => (version.generation === generation ? { ...version, spec } : version));
-  const isListed = (former: Former) => all.some((each) => each.generation === former.generation);
+  const isListed = (former: PreviousVersion) =>
+    all.some((each) => each.generation === former.generation);
   const nextNumber = () => (all.at(-1)?.number ?? 0) + 1;
   const former = c.formers.get(name);
   if (former !== undefined && !isListed(former)) {
@@ -31,20 +32,24 @@ export function healthyVersions(c: Stored, deployment: Deployment): readonly Ver
 }
 
 /** Call it before the deployment is replaced by another version. */
-export function keepVersions(c: Books, deployment: Deployment): void {
+export function storeVersions(c: DeploymentTables, deployment: Deployment): void {
   const { name } = deployment;
-  const kept = new Map(
-    healthyVersions(c, deployment).map((version) => [keyOf(name, version.number), version]),
+  const toStore = new Map(
+    healthyVersions(c, deployment).map((version) => [versionKey(name, version.number), version]),
   );
   for (const [key, stored] of c.versions.entries(`${name}/`)) {
-    if (isDeepStrictEqual(kept.get(key), stored)) kept.delete(key);
+    if (isDeepStrictEqual(toStore.get(key), stored)) toStore.delete(key);
     else c.versions.delete(key);
   }
-  for (const [key, version] of kept) c.versions.set(key, version);
+  for (const [key, version] of toStore) c.versions.set(key, version);
 }
 
 /** @param generations by default all */
-export function forgetVersions(c: Books, name: string, generations?: readonly number[]): void {
+export function deleteVersions(
+  c: DeploymentTables,
+  name: string,
+  generations?: readonly number[],
+): void {
   for (const [key, { generation }] of c.versions.entries(`${name}/`)) {
     if (generations?.includes(generation) ?? true) c.versions.delete(key);
   }

@@ -1,27 +1,27 @@
 /** Deployments as clients see them. */
 import type { Rows } from "../../framework/tables.ts";
-import { isServing, lostMs, silenceOf } from "./silence.ts";
+import { describeSilence, isServing, lostMs } from "./silence.ts";
 import { deploymentName } from "./spec.ts";
 import {
   type Deployment,
-  type Former,
+  findSlot,
+  listReplicas,
   type Member,
+  type PreviousVersion,
   type Replica,
-  replicasOf,
-  slotOf,
 } from "./tables.ts";
 
-type Shown = {
+type ViewTables = {
   readonly replicas: Rows<Replica>;
   readonly waiting: Rows<string>;
-  readonly formers: Rows<Former>;
+  readonly formers: Rows<PreviousVersion>;
   readonly members: Rows<Member>;
 };
 
-export function viewOf(c: Shown, deployment: Deployment) {
-  const replicas = replicasOf(c, deployment.name);
+export function toDeploymentView(c: ViewTables, deployment: Deployment) {
+  const replicas = listReplicas(c, deployment.name);
   const former = c.formers.get(deployment.name);
-  const shown = replicas.map((replica) => containerOf(c, replica));
+  const views = replicas.map((replica) => toReplicaView(c, replica));
   const serving = replicas.filter((replica) => isServing(c, replica));
   return {
     ...deployment,
@@ -29,21 +29,21 @@ export function viewOf(c: Shown, deployment: Deployment) {
     waiting: c.waiting.get(deployment.name) ?? null,
     /** The image that a rollback would run again; null if no other version was healthy. */
     formerImage: former === undefined ? null : (former.image ?? former.spec.image),
-    healthy: shown.filter(({ state }) => state === "healthy").length,
+    healthy: views.filter(({ state }) => state === "healthy").length,
     /** The URLs of replicas that clients should use. */
     urls: serving.flatMap(({ urls }) => urls.map(({ url }) => url)),
-    replicas: shown,
+    replicas: views,
   };
 }
 
-export function containerOf(c: Pick<Shown, "members">, replica: Replica) {
+export function toReplicaView(c: Pick<ViewTables, "members">, replica: Replica) {
   const { deployment, id, member, generation, wanted, state, reason, restarts, urls } = replica;
   const { exitCode, sinceMs, resources } = replica;
-  const silence = silenceOf(c, replica);
+  const silence = describeSilence(c, replica);
   return {
     deployment,
     id,
-    slot: slotOf(c, member),
+    slot: findSlot(c, member),
     member,
     endpoint: c.members.get(member)?.endpoint ?? null,
     generation,
@@ -62,19 +62,19 @@ export function containerOf(c: Pick<Shown, "members">, replica: Replica) {
 }
 
 /** Each member's capacity for workloads, unless it is sealed, and how much of it is in use. */
-export function machinesIn(c: {
+export function listMachines(c: {
   readonly replicas: Rows<Replica>;
   readonly members: Rows<Member>;
 }) {
-  const held = [...c.replicas.entries()].flatMap(([, replica]) =>
+  const assigned = [...c.replicas.entries()].flatMap(([, replica]) =>
     replica.state === "lost" ? [] : replica,
   );
   return [...c.members.entries()].map(
     ([, { slot, member, endpoint = null, capacity, sealed, reason, silentMs }]) => {
-      const here = held.filter((each) => each.member === member);
-      const given = (resource: "cpu" | "memoryMb") =>
+      const here = assigned.filter((each) => each.member === member);
+      const sumUsed = (resource: "cpu" | "memoryMb") =>
         here.reduce((sum, { resources }) => sum + resources[resource], 0);
-      const used = { cpu: given("cpu"), memoryMb: given("memoryMb") };
+      const used = { cpu: sumUsed("cpu"), memoryMb: sumUsed("memoryMb") };
       const states = { sealed: sealed !== null, lost: silentMs >= lostMs };
       return { slot, member, endpoint, capacity, used, reason, ...states };
     },
@@ -82,9 +82,9 @@ export function machinesIn(c: {
 }
 
 /** Returns `web-shop` for `registry.example/team/web-shop:1.2`. */
-export function nameFor(image: string): string {
+export function deriveDeploymentName(image: string): string {
   const [last = ""] = image.split("/").pop()?.split(/[:@]/) ?? [];
   const name = last.toLowerCase().replace(/[^a-z0-9]+/g, "-");
-  const isOne = deploymentName.safeParse(name.slice(0, 40).replace(/-$/, ""));
-  return isOne.success ? isOne.data : "app";
+  const parsed = deploymentName.safeParse(name.slice(0, 40).replace(/-$/, ""));
+  return parsed.success ? parsed.data : "app";
 }

@@ -2,17 +2,17 @@
  * Named volumes: folders on a member's disk that outlast containers and deployments.
  *
  * Each replica has volumes of its own, so a member has at most one replica of such a deployment. The members that got
- * its volumes first are its homes, as many as it has replicas. Replicas run only there. If a home is away, its replica
+ * its volumes first are its homes, as many as it has replicas. Replicas run only there. If a home is unreachable, its replica
  * waits: it would find no data elsewhere. Only the removal of a volume gives a home up.
  */
 import type { Rows } from "../../framework/tables.ts";
 import type { DeploymentSpec } from "./spec.ts";
 import {
-  type Books,
   type Deployment,
+  type DeploymentTables,
+  findSlot,
   type Member,
   type Replica,
-  slotOf,
   type Volume,
 } from "./tables.ts";
 
@@ -22,7 +22,7 @@ type Named = Pick<Deployment, "name" | "spec">;
 export const hasVolumes = ({ volumes = [] }: DeploymentSpec): boolean => volumes.length > 0;
 
 /** The existing volumes that the specification names, the oldest first. */
-function volumesOf(c: Volumes, { name, spec }: Named): readonly Volume[] {
+function listNamedVolumes(c: Volumes, { name, spec }: Named): readonly Volume[] {
   return [...c.volumes.entries(`${name}/`)]
     .map(([, volume]) => volume)
     .filter((volume) => volume.wanted && spec.volumes?.some((each) => each.name === volume.name))
@@ -30,21 +30,21 @@ function volumesOf(c: Volumes, { name, spec }: Named): readonly Volume[] {
 }
 
 /** @returns `spare`: members whose volumes are left from a time with more replicas */
-export function homesOf(c: Volumes, deployment: Named) {
-  const members = [...new Set(volumesOf(c, deployment).map(({ member }) => member))];
+export function findHomes(c: Volumes, deployment: Named) {
+  const members = [...new Set(listNamedVolumes(c, deployment).map(({ member }) => member))];
   const { replicas } = deployment.spec;
   return { homes: members.slice(0, replicas), spare: members.slice(replicas) };
 }
 
 /** Finds the volumes for a new replica at its member, and adds those that are missing. @returns their ids */
-export function volumesFor(
-  c: Books,
+export function assignVolumes(
+  c: DeploymentTables,
   deployment: Named,
   { id: replica, member }: Pick<Replica, "id" | "member">,
 ): string[] {
-  const there = volumesOf(c, deployment).filter((volume) => volume.member === member);
+  const existing = listNamedVolumes(c, deployment).filter((volume) => volume.member === member);
   return (deployment.spec.volumes ?? []).map(({ name }) => {
-    const known = there.find((volume) => volume.name === name);
+    const known = existing.find((volume) => volume.name === name);
     if (known !== undefined) return known.id;
     const id = `${name}-${replica}`;
     c.volumes.set(`${deployment.name}/${id}`, {
@@ -61,8 +61,8 @@ export function volumesFor(
   });
 }
 
-/** Call it once a replica has run. From then on its member refuses to make its volumes anew, and empty. */
-export function markUsed(c: Books, { deployment, volumes = [] }: Replica): void {
+/** Call it once a replica has run. From then on its member refuses to recreate its volumes empty. */
+export function markUsed(c: DeploymentTables, { deployment, volumes = [] }: Replica): void {
   for (const key of volumes.map((id) => `${deployment}/${id}`)) {
     const volume = c.volumes.get(key);
     if (volume?.wasUsed === false) c.volumes.set(key, { ...volume, wasUsed: true });
@@ -70,14 +70,17 @@ export function markUsed(c: Books, { deployment, volumes = [] }: Replica): void 
 }
 
 /** The replica that is to run with the volume; undefined if there is none. */
-export function userOf(c: { readonly replicas: Rows<Replica> }, { deployment, id }: Volume) {
+export function findVolumeUser(
+  c: { readonly replicas: Rows<Replica> },
+  { deployment, id }: Volume,
+) {
   return [...c.replicas.entries(`${deployment}/`)]
     .map(([, replica]) => replica)
     .find(({ wanted, volumes }) => wanted && volumes?.includes(id));
 }
 
 /** All volumes as clients see them, also those of removed deployments. */
-export function volumesIn(
+export function listVolumeViews(
   c: Volumes & { readonly replicas: Rows<Replica>; readonly members: Rows<Member> },
 ) {
   return [...c.volumes.entries()].map(([, volume]) => {
@@ -86,14 +89,14 @@ export function volumesIn(
       deployment,
       id,
       name,
-      slot: slotOf(c, member),
+      slot: findSlot(c, member),
       member,
       endpoint: c.members.get(member)?.endpoint ?? null,
       createdMs,
       /** false while its member is to delete it. */
       wanted,
       /** The replica that uses it; null if none does. */
-      replica: userOf(c, volume)?.id ?? null,
+      replica: findVolumeUser(c, volume)?.id ?? null,
     };
   });
 }

@@ -3,83 +3,85 @@ import * as AbiEvent from "ox/AbiEvent";
 import * as AbiParameters from "ox/AbiParameters";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
-import { type Declaration, declarationOf, type Parameter } from "./declaration.ts";
-import { requirePlain } from "./plain.ts";
+import { type Declaration, type Parameter, parseDeclaration } from "./declaration.ts";
+import { requireNoOverlap } from "./plain.ts";
 import type { ChainEvent } from "./tables.ts";
 
-export type Written = { readonly topics: readonly string[]; readonly data: string };
+export type EncodedLog = { readonly topics: readonly string[]; readonly data: string };
 
 /**
  * Returns events by their first topic, each as "event Paid(address indexed to, uint256 amount)". Events that share a
  * topic, as `Transfer` of ERC-20 and ERC-721 do, have a line each.
  *
  * @param items such texts, or the items of an ABI's JSON, of which only the events with a topic of their own count
- * @throws Error if a text is no event, or if the logs of two events cannot be told apart
+ * @throws Error if a text is not an event, or if the logs of two events cannot be told apart
  */
 export function eventsByTopic(items: readonly unknown[]): Readonly<Record<string, string>> {
   const declarations = items
     .filter((item) => typeof item === "string" || isNamedByTopic(item))
     // A JSON item may have a hash of its own. Only the hash of its text counts.
     .map((item) => (typeof item === "string" ? item : AbiEvent.format(item as AbiEvent.AbiEvent)))
-    .map(declarationOf);
+    .map(parseDeclaration);
   const byTopic = Map.groupBy(declarations, ({ name, inputs }) =>
-    Hash.keccak256(Hex.fromString(name + tupleOf(inputs))),
+    Hash.keccak256(Hex.fromString(name + formatTupleType(inputs))),
   );
-  return Object.fromEntries([...byTopic].map(([topic, alike]) => [topic, linesFor(alike)]));
+  return Object.fromEntries(
+    [...byTopic].map(([topic, overloads]) => [topic, formatDeclarations(overloads)]),
+  );
 }
 
-function tupleOf(parameters: readonly Parameter[]): string {
-  const typeOf = ({ type, components }: Parameter) =>
-    components === undefined ? type : tupleOf(components) + type.slice("tuple".length);
-  return `(${parameters.map(typeOf).join(",")})`;
+function formatTupleType(parameters: readonly Parameter[]): string {
+  const formatType = ({ type, components }: Parameter) =>
+    components === undefined ? type : formatTupleType(components) + type.slice("tuple".length);
+  return `(${parameters.map(formatType).join(",")})`;
 }
 
 /** A log's number of topics tells which declaration it has. If two differ only in names, the last one counts. */
-function linesFor(alike: readonly Declaration[]): string {
+function formatDeclarations(overloads: readonly Declaration[]): string {
   const byCount = new Map<number, Declaration>();
-  for (const event of alike) {
-    const other = byCount.get(topicCountOf(event));
+  for (const event of overloads) {
+    const other = byCount.get(countTopics(event));
     if (other?.inputs.some(({ indexed }, at) => indexed !== event.inputs[at]?.indexed)) {
       const both = `"${AbiEvent.format(other)}" and "${AbiEvent.format(event)}"`;
       throw new Error(`logs of ${both} look alike: expected only the one that the contract has`);
     }
-    byCount.set(topicCountOf(event), event);
+    byCount.set(countTopics(event), event);
   }
   return [...byCount.values()].map((event) => AbiEvent.format(event)).join("\n");
 }
 
-function topicCountOf({ inputs }: Declaration): number {
+function countTopics({ inputs }: Declaration): number {
   return 1 + inputs.filter(({ indexed }) => indexed).length;
 }
 
 /** @param events from `eventsByTopic` */
-export function declarationsIn(events: Readonly<Record<string, string>>): readonly string[] {
+export function listDeclarations(events: Readonly<Record<string, string>>): readonly string[] {
   return Object.values(events).flatMap((lines) => lines.split("\n"));
 }
 
 /** Returns the declaration that fits so many topics, or else the first one. */
-function declarationFor(lines: string, topicCount: number): Declaration {
-  const all = lines.split("\n").map(declarationOf);
-  return all.find((event) => topicCountOf(event) === topicCount) ?? (all[0] as Declaration);
+function selectDeclaration(lines: string, topicCount: number): Declaration {
+  const all = lines.split("\n").map(parseDeclaration);
+  return all.find((event) => countTopics(event) === topicCount) ?? (all[0] as Declaration);
 }
 
 /** @param events from `eventsByTopic` */
-export function readerOf(
+export function createLogDecoder(
   events: Readonly<Record<string, string>>,
-): (written: Written) => Pick<ChainEvent, "name" | "args" | "mismatch"> {
+): (log: EncodedLog) => Pick<ChainEvent, "name" | "args" | "mismatch"> {
   // Cached, because parsing such a text takes longer than decoding a log.
   const known = new Map<string, Declaration>();
-  return (written) => {
-    const { 0: topic = "", length } = written.topics;
+  return (log) => {
+    const { 0: topic = "", length } = log.topics;
     const key = `${topic} ${length}`;
-    const event = known.get(key) ?? declarationFor(events[topic] ?? "", length);
+    const event = known.get(key) ?? selectDeclaration(events[topic] ?? "", length);
     known.set(key, event);
-    return { name: event.name, ...argumentsIn(event, written) };
+    return { name: event.name, ...decodeArguments(event, log) };
   };
 }
 
 /** How many bytes or items remain of each text, byte string and list: each is tried in turn. */
-const keptMost = [4_096, 1_024, 256, 64];
+const truncationSteps = [4_096, 1_024, 256, 64];
 
 /**
  * Shortens an event's data to `lengthMax`, by keeping only the start of its texts, byte strings and lists. The result
@@ -88,14 +90,18 @@ const keptMost = [4_096, 1_024, 256, 64];
  * @param event its value in `eventsByTopic`
  * @returns "0x" if the data does not match the ABI
  */
-export function shortened(event: string, { topics, data }: Written, lengthMax: number): string {
+export function truncateEventData(
+  event: string,
+  { topics, data }: EncodedLog,
+  lengthMax: number,
+): string {
   try {
-    const { inputs } = declarationFor(event, topics.length);
+    const { inputs } = selectDeclaration(event, topics.length);
     const types = inputs.filter(isInData).map(asBytes);
-    requirePlain(types, data);
+    requireNoOverlap(types, data);
     const values = AbiParameters.decode(types, data as Hex.Hex) as readonly unknown[];
-    for (const most of keptMost) {
-      const starts = values.map((value) => startOf(value, most));
+    for (const bytesMax of truncationSteps) {
+      const starts = values.map((value) => truncateValue(value, bytesMax));
       const short = AbiParameters.encode(types, starts as never);
       if (short.length <= lengthMax) return short;
     }
@@ -113,32 +119,32 @@ function asBytes({ type: declared, components }: Parameter): AbiParameters.Param
   return components === undefined ? { type } : { type, components: components.map(asBytes) };
 }
 
-/** @param most bytes to keep of a hex text; 40 keep every value of fixed length whole */
-export function startOf(value: unknown, most: number, itemsMost = most): unknown {
-  const start = (item: unknown) => startOf(item, most, itemsMost);
-  if (typeof value === "string") return value.slice(0, 2 + 2 * most).toWellFormed();
-  if (Array.isArray(value)) return value.slice(0, itemsMost).map(start);
+/** @param bytesMax bytes to keep of a hex text; 40 keep every value of fixed length whole */
+export function truncateValue(value: unknown, bytesMax: number, itemsMax = bytesMax): unknown {
+  const start = (item: unknown) => truncateValue(item, bytesMax, itemsMax);
+  if (typeof value === "string") return value.slice(0, 2 + 2 * bytesMax).toWellFormed();
+  if (Array.isArray(value)) return value.slice(0, itemsMax).map(start);
   if (typeof value !== "object" || value === null) return value;
   return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, start(item)]));
 }
 
 /** A contract may write anything, which must not hold up later events. */
-function argumentsIn(
+function decodeArguments(
   event: Declaration,
-  { topics, data }: Written,
+  { topics, data }: EncodedLog,
 ): Pick<ChainEvent, "args" | "mismatch"> {
-  const expected = topicCountOf(event);
+  const expected = countTopics(event);
   if (topics.length !== expected) {
     const mismatch = `expected ${expected - 1} indexed arguments, got ${topics.length - 1}`;
     return { args: null, mismatch };
   }
   try {
     const types = event.inputs.filter(isInData).map(asBytes);
-    requirePlain(types, data);
+    requireNoOverlap(types, data);
     const inData = types.length === 0 ? [] : [...AbiParameters.decode(types, data as Hex.Hex)];
     const inTopics = topics.slice(1);
-    const args = event.inputs.map((input, place) => [
-      input.name || place,
+    const args = event.inputs.map((input, index) => [
+      input.name || index,
       input.indexed ? topicValue(input, inTopics.shift() ?? "") : asJson(input, inData.shift()),
     ]);
     return { args: Object.fromEntries(args) };

@@ -6,7 +6,7 @@ import { type TimerContext, table, value, z } from "../../framework/service.ts";
 import { newestFirst } from "./tables.ts";
 
 export const clusterSource = "cluster";
-const keptMax = 10_000;
+const storedEventsMax = 10_000;
 
 export const clusterEventName = z.enum([
   "WorkerRegistered",
@@ -26,16 +26,24 @@ const clusterEvent = z.object({
 });
 type ClusterEvent = z.output<typeof clusterEvent>;
 
-/** For services that note or list such events: add these to their own tables. */
-export const inCluster = {
+/** For services that record or list such events: add these to their own tables. */
+export const clusterEventTables = {
   clusterEvents: table(clusterEvent, { key: "dstack-cluster/events/cluster", guarded: true }),
   clusterEventCount: value(z.int(), { key: "dstack-cluster/events/clusterCount", guarded: true }),
 };
-export type Noting = Pick<TimerContext<typeof inCluster, unknown>, keyof typeof inCluster | "now">;
+export type ClusterEventContext = Pick<
+  TimerContext<typeof clusterEventTables, unknown>,
+  keyof typeof clusterEventTables | "now"
+>;
 
-export function noteEvent(c: Noting, name: ClusterEvent["name"], args: ClusterEvent["args"]): void {
+export function recordClusterEvent(
+  c: ClusterEventContext,
+  name: ClusterEvent["name"],
+  args: ClusterEvent["args"],
+): void {
   const nth = (c.clusterEventCount.get() ?? 0) + 1;
   c.clusterEventCount.set(nth);
   c.clusterEvents.set(newestFirst(clusterSource, nth), { nth, name, args, atMs: c.now });
-  if (nth > keptMax) c.clusterEvents.delete(newestFirst(clusterSource, nth - keptMax));
+  if (nth > storedEventsMax)
+    c.clusterEvents.delete(newestFirst(clusterSource, nth - storedEventsMax));
 }

@@ -18,7 +18,7 @@ export type Declaration = {
   readonly inputs: readonly Parameter[];
 };
 
-const word = /^[\p{L}\p{M}\p{N}_$]+$/u;
+const wordPattern = /^[\p{L}\p{M}\p{N}_$]+$/u;
 const sizes = (step: number) => Array.from({ length: 32 }, (_, at) => (at + 1) * step);
 const types = new Set([
   ...["address", "bool", "bytes", "function", "string"],
@@ -28,7 +28,7 @@ const types = new Set([
 const depthMax = 32;
 
 /** @param text as in a source file; `event` and `;` may be left out @throws Error */
-export function declarationOf(text: string): Declaration {
+export function parseDeclaration(text: string): Declaration {
   const withoutComments = text.replace(/\/\/.*|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\//g, " ");
   const tokens = withoutComments.match(/[\p{L}\p{M}\p{N}_$]+|\[\d*\]|\S/gu) ?? [];
   let at = 0;
@@ -36,7 +36,7 @@ export function declarationOf(text: string): Declaration {
 
   function fail(expected: string): never {
     const found = next() === "" ? "its end" : `"${next().slice(0, 40)}"`;
-    throw new Error(`"${text.slice(0, 200)}" is no event: expected ${expected}, got ${found}`);
+    throw new Error(`"${text.slice(0, 200)}" is not an event: expected ${expected}, got ${found}`);
   }
 
   function take(token: string): boolean {
@@ -66,7 +66,7 @@ export function declarationOf(text: string): Declaration {
     let type = components === undefined ? plainType() : "tuple";
     while (/^\[\d*\]$/.test(next())) type += takeIf(/./);
     const indexed = depth === 0 && take("indexed");
-    return { type, name: takeIf(word), indexed, ...(components && { components }) };
+    return { type, name: takeIf(wordPattern), indexed, ...(components && { components }) };
   }
 
   function plainType(): string {
@@ -78,7 +78,7 @@ export function declarationOf(text: string): Declaration {
   }
 
   take("event");
-  const name = takeIf(word) || fail("a name");
+  const name = takeIf(wordPattern) || fail("a name");
   const inputs = parameters(0);
   take(";");
   if (next() !== "") fail(next() === "anonymous" ? "one with a topic of its own" : "nothing more");

@@ -1,22 +1,22 @@
 /**
  * How one member reads the chain for a source. It returns what it saw after the cursor, or that the chain has gone
- * back. Nothing that matters is stored between two looks, so a restart loses nothing.
+ * back. Nothing that matters is stored between two polls, so a restart loses nothing.
  */
 import {
-  headerOf,
-  type LogMemory,
-  logMemory,
-  type Reading,
+  createLogCache,
+  fetchHeader,
+  type LogCache,
+  type LogFilter,
+  type ReadPlan,
   type Rpc,
   readLogs,
   rememberEmpty,
-  type Wanted,
 } from "./logs.ts";
 import type { Gone } from "./quorum.ts";
 import { type LogReport, recentBlocks } from "./seals.ts";
-import type { Block, Place } from "./tables.ts";
+import type { Block, ReadPosition } from "./tables.ts";
 
-export type Followed = Wanted & {
+export type FollowedSource = LogFilter & {
   readonly version: number;
   /** Confirmed blocks, the newest first: the cursor's, and older ones. */
   readonly marks: Iterable<Block>;
@@ -51,20 +51,20 @@ const freshSeconds = 120;
 /** Reading so many ranges again costs no more than to check that there is still nothing in them. */
 const rangesCheap = 4;
 
-export async function look(
+export async function readSource(
   rpc: Rpc,
   { head, confirmations, settled }: Head,
-  followed: Followed,
-  memory: LogMemory = logMemory(),
+  followed: FollowedSource,
+  memory: LogCache = createLogCache(),
 ): Promise<{ readonly seen: LogReport } | { readonly gone: Gone } | null> {
   const { source, version, cursor, startBlock } = followed;
   const top = head.block - confirmations + 1;
   const next = Math.min(top, (Math.floor(Math.max(0, cursor.block) / stride) + 1) * stride);
-  const empty = next < top ? await withoutContract(rpc, followed, top) : 0;
+  const empty = next < top ? await findLastBlockWithoutCode(rpc, followed, top) : 0;
   const to = Math.max(empty, next);
   // Read first, and again at the end. If both are the same, everything in between belongs to one chain.
-  const last = to === head.block ? head : await headerOf(rpc, Math.max(0, to));
-  const back = await forkOf(rpc, top, followed);
+  const last = to === head.block ? head : await fetchHeader(rpc, Math.max(0, to));
+  const back = await findForkPoint(rpc, top, followed);
   if (last === null) return null;
   if (back !== null) return { gone: { source, version, back: Math.max(back, startBlock - 1) } };
   const first = cursor.upTo === undefined ? cursor.block + 1 : cursor.block;
@@ -73,51 +73,54 @@ export async function look(
   const isDue = ({ timestamp }: Block) => timestamp - cursor.timestamp > followed.idleSeconds;
   const awaited = followed.told.filter((block) => block >= first && block <= to);
   const isWanted = isDue(last) || awaited.length > 0;
-  const reading = await readingOf(rpc, { head, settled }, { last, isWanted, cursor });
+  const reading = await planReading(rpc, { head, settled }, { last, isWanted, cursor });
   const { logs, end, upTo, hash } =
     empty > next ? { logs: [], end: to } : await readLogs(rpc, followed, reading, memory);
   if (end < first) return null;
   const others = awaited.filter((block) => block <= end);
-  const isNews = logs.length > 0 || others.length > 0 || (end === to && to < top);
+  const hasNews = logs.length > 0 || others.length > 0 || (end === to && to < top);
   const isCheap = end - cursor.block <= rangesCheap * memory.size.blocks();
-  if (!isNews && !isDue(last) && isCheap) return null;
+  if (!hasNews && !isDue(last) && isCheap) return null;
   // Members see different heads. So they report the blocks with events, which they have in common, and those that
   // others have already reported.
   const events = logs.map(({ block }) => block).filter((block) => block > end - recentBlocks);
   const numbers = new Set([...others.slice(-othersMax), ...events, end]);
   const inOrder = [...numbers].sort((a, b) => a - b);
-  const found = await Promise.all(inOrder.map((number) => headerOf(rpc, number)));
-  const blocks = found.filter((one) => one !== null).map(placeOf);
+  const found = await Promise.all(inOrder.map((number) => fetchHeader(rpc, number)));
+  const blocks = found.filter((one) => one !== null).map(toPosition);
   const newest = blocks.at(-1);
   if (blocks.length < found.length || newest === undefined) return null;
 
   const hashes = new Map(blocks.map((one) => [one.block, one.hash]));
-  const isWhole = logs.every((one) => (hashes.get(one.block) ?? one.blockHash) === one.blockHash);
-  const again = await headerOf(rpc, to);
-  if (again?.hash !== last.hash || !isWhole || newest.hash !== (hash ?? newest.hash)) return null;
+  const isConsistent = logs.every(
+    (one) => (hashes.get(one.block) ?? one.blockHash) === one.blockHash,
+  );
+  const again = await fetchHeader(rpc, to);
+  if (again?.hash !== last.hash || !isConsistent || newest.hash !== (hash ?? newest.hash))
+    return null;
   if (logs.length === 0 && upTo === undefined) rememberEmpty(followed, newest, memory);
-  if (!isNews && !isDue(newest)) return null;
+  if (!hasNews && !isDue(newest)) return null;
   if (upTo !== undefined) blocks.splice(-1, 1, { ...newest, upTo });
   return { seen: { source, version, blocks, logs: [...logs] } };
 }
 
 /** @param isWanted whether to report `last` even without events */
-async function readingOf(
+async function planReading(
   rpc: Rpc,
   { head, settled }: Pick<Head, "head" | "settled">,
-  { last, isWanted, cursor }: { last: Block; isWanted: boolean; cursor: Place },
-): Promise<Reading> {
+  { last, isWanted, cursor }: { last: Block; isWanted: boolean; cursor: ReadPosition },
+): Promise<ReadPlan> {
   const to = last.block;
   // Another block may have taken its place a moment ago, and its logs may be missing.
-  const isStill =
-    settled !== undefined && (await headerOf(rpc, settled.block))?.hash === settled.hash;
-  const old = Math.max(isStill ? settled.block : 0, head.block - settledBlocks);
-  const isFresh = isStill && last.timestamp - settled.timestamp <= freshSeconds;
+  const isStillOnChain =
+    settled !== undefined && (await fetchHeader(rpc, settled.block))?.hash === settled.hash;
+  const old = Math.max(isStillOnChain ? settled.block : 0, head.block - settledBlocks);
+  const isFresh = isStillOnChain && last.timestamp - settled.timestamp <= freshSeconds;
   const isFew = to - Math.max(old, cursor.block) <= fewBlocks;
   return { to, settled: old, wanted: isWanted && (isFew || !isFresh) ? to : 0 };
 }
 
-function placeOf({ block, hash, timestamp }: Block): Place {
+function toPosition({ block, hash, timestamp }: Block): ReadPosition {
   return { block, hash, timestamp };
 }
 
@@ -126,7 +129,11 @@ function placeOf({ block, hash, timestamp }: Block): Place {
  *
  * @returns the last multiple of `stride` at which it had no code; a lower one if the endpoint keeps no old state
  */
-async function withoutContract(rpc: Rpc, { address, cursor }: Followed, top: number) {
+async function findLastBlockWithoutCode(
+  rpc: Rpc,
+  { address, cursor }: FollowedSource,
+  top: number,
+) {
   let [without, having] = [
     Math.floor(Math.max(0, cursor.block) / stride),
     Math.floor(top / stride) + 1,
@@ -146,11 +153,15 @@ async function withoutContract(rpc: Rpc, { address, cursor }: Followed, top: num
  * as far as the chain goes: a shorter one may only lag
  * @throws Error if the endpoint lacks a block that is older than its newest
  */
-async function forkOf(rpc: Rpc, top: number, { marks }: Followed): Promise<number | null> {
+async function findForkPoint(
+  rpc: Rpc,
+  top: number,
+  { marks }: FollowedSource,
+): Promise<number | null> {
   let isForked = false;
   for (const { block, hash } of marks) {
     if (block > top) continue;
-    const found = await headerOf(rpc, block);
+    const found = await fetchHeader(rpc, block);
     if (found === null) throw new Error(`the endpoint knows newer blocks, and not ${block}`);
     if (found.hash === hash) return isForked ? block : null;
     isForked = true;

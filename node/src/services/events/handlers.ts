@@ -10,7 +10,7 @@
  * Deadlines run on `c.chainTime.get()?.timestamp`.
  */
 import { isDeepStrictEqual } from "node:util";
-import { reasonOf } from "../../errors.ts";
+import { getErrorMessage } from "../../errors.ts";
 import {
   type Fields,
   type QueryContext,
@@ -19,8 +19,8 @@ import {
   type TimerContext,
   z,
 } from "../../framework/service.ts";
-import { startOf } from "./abi.ts";
-import { type ChainEvent, type Handling, idle, newestFirst, onChain } from "./tables.ts";
+import { truncateValue } from "./abi.ts";
+import { type ChainEvent, type HandlerState, idle, newestFirst, onChain } from "./tables.ts";
 
 export { type ChainEvent, onChain };
 
@@ -42,8 +42,7 @@ export type HandlerOptions = {
   readonly byAnyone?: boolean;
   /**
    * Whether only the last 10,000 events are stored, once all handlers of the source have had the others. All of them have
-   * to agree. If the chain reverts more, the source is read again from its start: so a handler may get an event anew
-   * that it has had, or another one in its place, without a word that the first was reverted.
+   * to agree. If the chain reverts more, the source is read again from its start: so a handler may get an event a second time, or another one in its place, without being told that the first was reverted.
    */
   readonly forgets?: boolean;
 };
@@ -54,17 +53,17 @@ const eventsMax = 20;
 /** After this time the rest waits for the next entry. An entry that takes too long is ended, and writes nothing. */
 const batchMsMax = 100;
 /** Keyed by handler: the last batch at this node. */
-const begunAt = new Map<string, Begun>();
+const lastBatchByHandler = new Map<string, BatchAttempt>();
 /** How often one event may be cut off for taking too long. */
-const endedMax = 3;
+const timeoutsMax = 3;
 const retry = { firstMs: 1_000, mostMs: 600_000 } as const;
 /** Enough to show why it failed. */
 const errorLengthMax = 500;
-const passedMax = 100;
+const skippedMax = 100;
 /** For sources that anyone can write to. */
-const kept = { events: 10_000, textBytes: 40, items: 10 } as const;
+const retention = { events: 10_000, textBytes: 40, items: 10 } as const;
 /** Deleted at once. There are more only if a handler was behind, or an earlier version stored all. */
-const forgottenMax = 100;
+const deletedPerEntryMax = 100;
 
 export function onEvents<Of extends Fields & OnChain>(
   definition: Service<Of>,
@@ -75,14 +74,14 @@ export function onEvents<Of extends Fields & OnChain>(
   const id = `${definition.name}/${source}`;
   const timer = definition.timer(`events of ${source}`, z.null(), (c) => {
     const tables = c as unknown as WriteContext;
-    const begun = beginAt(id, tables.chainHandlers.get(id) ?? idle);
-    const isDone = takeEvents(tables, { id, source, timer, byAnyone, forgets }, begun, (event) => {
+    const batch = startBatch(id, tables.chainHandlers.get(id) ?? idle);
+    const isDone = handleBatch(tables, { id, source, timer, byAnyone, forgets }, batch, (event) => {
       const result: unknown = handle(event, c);
       if (!(result instanceof Promise)) return;
       result.catch(() => undefined);
-      throw new Error("it returned a promise: what waits for the world belongs into an effect");
+      throw new Error("it returned a promise: asynchronous work belongs in an effect");
     });
-    begun.isOver = true;
+    batch.isOver = true;
     if (!isDone) c.at(c.now, timer, null);
   });
   handlers.push({ id, source, timer, byAnyone, forgets });
@@ -97,7 +96,7 @@ export function keepEventsFor(services: readonly string[]): void {
 }
 
 /** The ids of a source's handlers: those at this node, and those of absent services that have handled it before. */
-function idsFor(
+function listHandlerIds(
   { chainHandlers }: Pick<QueryContext<OnChain, unknown, unknown>, "chainHandlers">,
   prefix: string,
 ): string[] {
@@ -111,7 +110,7 @@ export function isProcessed(
   { chainHandlers }: Pick<QueryContext<OnChain, unknown, unknown>, "chainHandlers">,
   source: string,
 ): (event: ChainEvent) => boolean {
-  const all = idsFor({ chainHandlers }, source).map((id) => chainHandlers.get(id) ?? idle);
+  const all = listHandlerIds({ chainHandlers }, source).map((id) => chainHandlers.get(id) ?? idle);
   return ({ nth, state }) =>
     all.every(({ taken, undo }) => (state === "reverted" ? !undo.includes(nth) : nth <= taken));
 }
@@ -135,7 +134,7 @@ export function undoEvents(
   prefix: string,
   reverted: readonly number[],
 ): void {
-  for (const id of new Set(idsFor(c, prefix))) {
+  for (const id of new Set(listHandlerIds(c, prefix))) {
     const handling = c.chainHandlers.get(id) ?? idle;
     const taken = reverted.filter((nth) => nth <= handling.taken);
     if (taken.length > 0) {
@@ -145,7 +144,7 @@ export function undoEvents(
 }
 
 /** For each handler: how many events wait, the next one with its earlier attempts, and the ones that were skipped. */
-export function unprocessed(
+export function listUnprocessed(
   c: Pick<
     QueryContext<OnChain, unknown, unknown>,
     "chainEvents" | "chainCursors" | "chainHandlers"
@@ -154,49 +153,49 @@ export function unprocessed(
   return handlers.flatMap(({ id, source }) => {
     const handling = c.chainHandlers.get(id) ?? idle;
     const { taken, undo, attempts, error, retryMs, passed } = handling;
-    const over = passed.flatMap(({ nth, error }) => {
+    const skipped = passed.flatMap(({ nth, error }) => {
       const event = c.chainEvents.get(newestFirst(source, nth));
       const progress = { waiting: 0, attempts: 1, error, retryMs: null, isPassedOver: true };
       return event === undefined ? [] : [{ handler: id, event, ...progress }];
     });
-    const { event } = nextFor(c, source, handling);
-    if (event === null) return over;
+    const { event } = findNextEvent(c, source, handling);
+    if (event === null) return skipped;
     const waiting = (c.chainCursors.get(source)?.total ?? 0) - taken + undo.length;
     return [
-      ...over,
+      ...skipped,
       { handler: id, event, waiting, attempts, error, retryMs, isPassedOver: false },
     ];
   });
 }
 
-/** @returns whether the handler rests, until there is more or a failed event is retried */
-function takeEvents(
+/** @returns whether the handler is idle until there is more or a failed event is retried */
+function handleBatch(
   c: WriteContext,
   { id, source, timer, byAnyone }: Handler,
-  { alone, ended }: Begun,
+  { alone, ended }: BatchAttempt,
   handle: (event: ChainEvent) => void,
 ): boolean {
   const sinceMs = performance.now();
   for (let count = 0; count < (alone > 0 ? 1 : eventsMax); count += 1) {
     if (count > 0 && performance.now() - sinceMs > batchMsMax) break;
     const handling = c.chainHandlers.get(id) ?? idle;
-    const { event, after } = nextFor(c, source, handling);
+    const { event, after } = findNextEvent(c, source, handling);
     if (event === null) {
       // The next batch may begin at the same place without this one having failed.
-      if (count === 0) begunAt.delete(id);
+      if (count === 0) lastBatchByHandler.delete(id);
       c.chainHandlers.set(id, { ...after, isBusy: false });
       return true;
     }
     const done = { ...after, attempts: 0, error: null, retryMs: null };
     try {
-      if (ended >= endedMax) throw new Error(`it took too long, ${ended} times`);
+      if (ended >= timeoutsMax) throw new Error(`it took too long, ${ended} times`);
       // A skipped event had no effect, so there is nothing to revert.
       const isUndone = event.state === "reverted";
-      const isNothing = isUndone && handling.passed.some(({ nth }) => nth === event.nth);
-      if (!isNothing) c.attempt(() => handle(event));
+      const wasSkipped = isUndone && handling.passed.some(({ nth }) => nth === event.nth);
+      if (!wasSkipped) c.attempt(() => handle(event));
       c.chainHandlers.set(id, done);
     } catch (error) {
-      const reason = reasonOf(error).slice(0, errorLengthMax).toWellFormed();
+      const reason = getErrorMessage(error).slice(0, errorLengthMax).toWellFormed();
       if (!byAnyone) {
         const attempts = handling.attempts + 1;
         const retryMs = c.now + Math.min(retry.firstMs * 2 ** (attempts - 1), retry.mostMs);
@@ -204,11 +203,11 @@ function takeEvents(
         c.at(retryMs, timer, null);
         return true;
       }
-      const passed = [...handling.passed, { nth: event.nth, error: reason }].slice(-passedMax);
+      const passed = [...handling.passed, { nth: event.nth, error: reason }].slice(-skippedMax);
       c.chainHandlers.set(id, { ...done, passed });
     }
     if (byAnyone) shorten(c, event);
-    forgetOld(c, id, source);
+    deleteOldEvents(c, id, source);
   }
   return false;
 }
@@ -216,47 +215,51 @@ function takeEvents(
 function shorten({ chainEvents }: Pick<WriteContext, "chainEvents">, event: ChainEvent): void {
   const { source, nth, state } = event;
   if (state === "reverted") return;
-  const args = startOf(event.args, kept.textBytes, kept.items) as ChainEvent["args"];
+  const args = truncateValue(
+    event.args,
+    retention.textBytes,
+    retention.items,
+  ) as ChainEvent["args"];
   if (!isDeepStrictEqual(args, event.args)) {
     const raw = event.raw && { topics: event.raw.topics, data: null };
     chainEvents.set(newestFirst(source, nth), { ...event, args, ...(raw && { raw }) });
   }
 }
 
-function forgetOld(
+function deleteOldEvents(
   { chainEvents, chainHandlers }: Pick<WriteContext, "chainEvents" | "chainHandlers">,
   by: string,
   prefix: string,
 ): void {
-  const those = handlers.filter(({ source }) => source === prefix);
-  if (!those.every(({ forgets }) => forgets)) return;
-  const handled = idsFor({ chainHandlers }, prefix).map((id) => {
+  const sourceHandlers = handlers.filter(({ source }) => source === prefix);
+  if (!sourceHandlers.every(({ forgets }) => forgets)) return;
+  const handled = listHandlerIds({ chainHandlers }, prefix).map((id) => {
     const { taken, undo } = chainHandlers.get(id) ?? idle;
     return Math.min(taken, ...undo);
   });
   const handling = chainHandlers.get(by) ?? idle;
   const { forgotten } = handling;
-  const last = Math.min(Math.min(...handled) - kept.events, forgotten + forgottenMax);
+  const last = Math.min(Math.min(...handled) - retention.events, forgotten + deletedPerEntryMax);
   if (last <= forgotten) return;
   for (let nth = forgotten + 1; nth <= last; nth += 1) chainEvents.delete(newestFirst(prefix, nth));
   chainHandlers.set(by, { ...handling, forgotten: last });
 }
 
 /** How many of its first events were deleted, and so cannot be reverted one by one. */
-export function forgottenOf(
+export function countDeletedEvents(
   { chainHandlers }: Pick<WriteContext, "chainHandlers">,
   prefix: string,
 ): number {
-  const those = handlers.filter(({ source }) => source === prefix);
-  const counts = those.map(({ id, byAnyone }) => {
+  const sourceHandlers = handlers.filter(({ source }) => source === prefix);
+  const counts = sourceHandlers.map(({ id, byAnyone }) => {
     const { taken, forgotten } = chainHandlers.get(id) ?? idle;
     // Earlier versions did not count them.
-    return byAnyone ? Math.max(forgotten, taken - kept.events) : forgotten;
+    return byAnyone ? Math.max(forgotten, taken - retention.events) : forgotten;
   });
   return Math.max(0, ...counts);
 }
 
-type Begun = {
+type BatchAttempt = {
   readonly place: string;
   /** How many events to handle one by one: the last batch that began here has failed. */
   readonly alone: number;
@@ -265,28 +268,28 @@ type Begun = {
   isOver: boolean;
 };
 
-function beginAt(id: string, { taken, undo, attempts }: Handling): Begun {
-  const place = `${taken} ${undo.length} ${attempts}`;
-  const last = begunAt.get(id);
-  const isAgain = last?.place === place;
-  const alone = isAgain ? eventsMax : Math.max(0, (last?.alone ?? 0) - 1);
-  const ended = isAgain ? last.ended + (last.isOver ? 0 : 1) : 0;
-  const begun = { place, alone, ended, isOver: false };
-  begunAt.set(id, begun);
-  return begun;
+function startBatch(id: string, { taken, undo, attempts }: HandlerState): BatchAttempt {
+  const position = `${taken} ${undo.length} ${attempts}`;
+  const last = lastBatchByHandler.get(id);
+  const isRetry = last?.place === position;
+  const alone = isRetry ? eventsMax : Math.max(0, (last?.alone ?? 0) - 1);
+  const ended = isRetry ? last.ended + (last.isOver ? 0 : 1) : 0;
+  const batch = { place: position, alone, ended, isOver: false };
+  lastBatchByHandler.set(id, batch);
+  return batch;
 }
 
-type Next = { readonly event: ChainEvent | null; readonly after: Handling };
+type NextEvent = { readonly event: ChainEvent | null; readonly after: HandlerState };
 
 /** Reverted events come first, because all new ones build on the chain without them. */
-export function nextFor(
+export function findNextEvent(
   {
     chainEvents,
     chainCursors,
   }: Pick<QueryContext<OnChain, unknown, unknown>, "chainEvents" | "chainCursors">,
   source: string,
-  handling: Handling,
-): Next {
+  handling: HandlerState,
+): NextEvent {
   const [undone, ...undo] = handling.undo;
   if (undone !== undefined) {
     const event = chainEvents.get(newestFirst(source, undone));

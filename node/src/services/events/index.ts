@@ -2,48 +2,48 @@
  * Events of the chain that the membership contract is on, as a quorum of members saw them: from any contract, decoded
  * by its ABI. For handlers of events see `handlers.ts`.
  */
-import { reasonOf } from "../../errors.ts";
+import { getErrorMessage } from "../../errors.ts";
 import { alsoNamed } from "../../framework/alias.ts";
 import { z } from "../../framework/service.ts";
-import { declarationsIn, eventsByTopic } from "./abi.ts";
-import { follow, membership } from "./daemon.ts";
-import { unprocessed } from "./handlers.ts";
+import { eventsByTopic, listDeclarations } from "./abi.ts";
+import { followChain, membership } from "./daemon.ts";
+import { listUnprocessed } from "./handlers.ts";
 import { membershipEvents } from "./membership.ts";
-import { gone, type Source, takeGone, takeSeen } from "./quorum.ts";
+import { applyGoneReport, applySeenReport, gone, type Source } from "./quorum.ts";
 import { seen } from "./seals.ts";
-import { select } from "./select.ts";
-import { base, begin, end, forgetLater } from "./sources.ts";
+import { selectEvents } from "./select.ts";
+import { base, scheduleDeletion, startFollowing, stopFollowing } from "./sources.ts";
 
-const nameShape = /^[a-z][a-z0-9-]{0,62}$/;
-const whole = z
+const sourceNamePattern = /^[a-z][a-z0-9-]{0,62}$/;
+const wholeNumber = z
   .string()
   .regex(/^\d{1,12}$/, "expected a whole number")
   .transform(Number);
-const hexIn = (digits: number) =>
+const hexString = (digits: number) =>
   z
     .string()
     .regex(new RegExp(`^0x[0-9a-fA-F]{${digits}}$`), `expected 0x and ${digits} hex digits`)
     .transform((text) => text.toLowerCase());
 
-const limit = whole.pipe(z.int().min(1).max(1_000));
+const limit = wholeNumber.pipe(z.int().min(1).max(1_000));
 const querySchema = z.object({
   source: z.string().optional().describe("`cluster`: the main events of jobs and workers"),
   name: alsoNamed("event_name", z.string().optional()),
-  contract: alsoNamed("contract_address", hexIn(40).optional()),
-  block: whole.optional(),
-  fromBlock: whole.optional(),
-  toBlock: whole.optional().describe("the last block that counts"),
-  transaction: hexIn(64).optional(),
+  contract: alsoNamed("contract_address", hexString(40).optional()),
+  block: wholeNumber.optional(),
+  fromBlock: wholeNumber.optional(),
+  toBlock: wholeNumber.optional().describe("the last block that counts"),
+  transaction: hexString(64).optional(),
   state: z.enum(["confirmed", "reverted"]).optional(),
   processed: z.stringbool().optional().describe("whether all services have handled it"),
-  skip: whole.default(0),
+  skip: wholeNumber.default(0),
   limit: limit.default(100),
 });
 
 const abi = z.array(z.union([z.string(), z.looseObject({ type: z.string() })])).min(1);
 
-const declared = z.strictObject({
-  address: hexIn(40),
+const sourceDeclaration = z.strictObject({
+  address: hexString(40),
   /** As in Solidity, "event Paid(address indexed to, uint256 amount)", or items of the ABI's JSON; or a whole artifact. */
   events: z.union([abi, z.looseObject({ abi })]),
   /** The first block to read; by default the newest confirmed one. */
@@ -56,18 +56,18 @@ const begun = base.report("begun", z.null(), (c) => {
   if (!members.includes(c.member) || known?.address === contract) return;
   if (known === undefined) {
     const followed = { address: contract, events: eventsByTopic(membershipEvents), startBlock: 0 };
-    begin(c, membership, followed);
-  } else if (c.chainCursors.has(membership)) end(c, membership);
+    startFollowing(c, membership, followed);
+  } else if (c.chainCursors.has(membership)) stopFollowing(c, membership);
 });
 /** The reports of members' daemons. */
 export const reports = {
   begun,
-  seen: base.report("seen", seen, takeSeen),
+  seen: base.report("seen", seen, applySeenReport),
   gone: base.report("gone", gone, (c) => {
     const { source } = c.input;
-    const reverted = takeGone(c);
-    if (reverted === null) end(c, source, { again: true });
-    else forgetLater(c, source, reverted);
+    const reverted = applyGoneReport(c);
+    if (reverted === null) stopFollowing(c, source, { again: true });
+    else scheduleDeletion(c, source, reverted);
   }),
 };
 
@@ -75,14 +75,14 @@ export const reports = {
 const open = true;
 
 export const events = base
-  .daemon("follow", (at) => follow(at, reports))
+  .daemon("follow", (at) => followChain(at, reports))
   .query(
     "GET /api/v1/events",
     {
       about: "events of contracts, newest first; `reverted`: the chain took it back",
       query: querySchema,
     },
-    (c) => select(c, c.query),
+    (c) => selectEvents(c, c.query),
   )
   .query(
     "GET /api/v1/events/unprocessed",
@@ -93,7 +93,9 @@ export const events = base
     },
     (c) => {
       const { name, skip, limit = Infinity } = c.query;
-      const named = unprocessed(c).filter(({ event }) => name === undefined || event.name === name);
+      const named = listUnprocessed(c).filter(
+        ({ event }) => name === undefined || event.name === name,
+      );
       return named.slice(skip, skip + limit);
     },
   )
@@ -115,43 +117,47 @@ export const events = base
     "GET /api/v1/events/sources",
     { about: "the contracts that are followed" },
     ({ sources }) =>
-      Object.fromEntries([...sources.entries()].map(([name, followed]) => [name, shown(followed)])),
+      Object.fromEntries(
+        [...sources.entries()].map(([name, followed]) => [name, toSourceView(followed)]),
+      ),
   )
   .query("GET /api/v1/events/sources/:name", { open, about: "one followed contract" }, (c) =>
-    shown(c.sources.get(c.params.name) ?? c.refuse(404, "source.unknown", c.params)),
+    toSourceView(c.sources.get(c.params.name) ?? c.refuse(404, "source.unknown", c.params)),
   )
   .command(
     "PUT /api/v1/events/sources/:name",
-    { about: "follows a contract, given its address and ABI", body: declared },
+    { about: "follows a contract, given its address and ABI", body: sourceDeclaration },
     (c) => {
       const { name } = c.params;
-      if (!nameShape.test(name)) {
-        c.refuse(400, "source.name", { detail: `${nameShape} names a source, not "${name}"` });
+      if (!sourceNamePattern.test(name)) {
+        c.refuse(400, "source.name", {
+          detail: `${sourceNamePattern} names a source, not "${name}"`,
+        });
       }
       const known = c.sources.get(name);
       const startBlock = c.body.startBlock ?? known?.startBlock ?? c.chainTime.get()?.block ?? 0;
-      const { events: given } = c.body;
+      const { events: abiInput } = c.body;
       const followed = {
         address: c.body.address,
-        events: topicsOf(Array.isArray(given) ? given : given.abi, c.refuse),
+        events: parseAbiEvents(Array.isArray(abiInput) ? abiInput : abiInput.abi, c.refuse),
         startBlock,
       };
       if (known === undefined) {
-        begin(c, name, followed);
-        return shown(followed);
+        startFollowing(c, name, followed);
+        return toSourceView(followed);
       }
       const refuse = (why: string) => c.refuse(409, "source.exists", { name, detail: why });
       const cursor =
         c.chainCursors.get(name) ?? refuse("it is still being deleted: try again soon");
-      const conflict = conflictOf(known, followed);
+      const conflict = findConflict(known, followed);
       if (conflict !== null) refuse(`${conflict}: expected it to be deleted first`);
-      if (declarationsIn(followed.events).length > declarationsIn(known.events).length) {
+      if (listDeclarations(followed.events).length > listDeclarations(known.events).length) {
         if (name === membership) refuse("the events of the cluster's own contract are fixed");
         c.sources.set(name, followed);
         // Reports that members made without the new events count no more.
         c.chainCursors.set(name, { ...cursor, version: c.index });
       }
-      return shown(followed);
+      return toSourceView(followed);
     },
   )
   .command(
@@ -165,32 +171,32 @@ export const events = base
         });
       }
       if (!c.chainCursors.has(name)) c.refuse(404, "source.unknown", { name });
-      end(c, name);
+      stopFollowing(c, name);
     },
   );
 
 type Refuse = (status: number, code: string, more: { readonly detail: string }) => never;
 
-function topicsOf(items: readonly unknown[], refuse: Refuse): Source["events"] {
+function parseAbiEvents(items: readonly unknown[], refuse: Refuse): Source["events"] {
   try {
     const events = eventsByTopic(items);
     if (Object.keys(events).length > 0) return events;
     throw new Error("this ABI has none; for a proxy, give the ABI of the contract behind it");
   } catch (error) {
-    const detail = `expected events as in Solidity, or of an ABI's JSON: ${reasonOf(error)}`;
+    const detail = `expected events as in Solidity, or of an ABI's JSON: ${getErrorMessage(error)}`;
     return refuse(400, "source.abi", { detail });
   }
 }
 
 /** A source may get more events, as a proxy's contract does. @returns what else would change; null if nothing */
-function conflictOf(known: Source, wanted: Source): string | null {
-  if (known.address !== wanted.address) return `it follows another contract, ${known.address}`;
-  if (known.startBlock !== wanted.startBlock) return `it begins at block ${known.startBlock}`;
-  const kept = new Set(declarationsIn(wanted.events));
-  const lost = declarationsIn(known.events).find((event) => !kept.has(event));
+function findConflict(known: Source, requested: Source): string | null {
+  if (known.address !== requested.address) return `it follows another contract, ${known.address}`;
+  if (known.startBlock !== requested.startBlock) return `it begins at block ${known.startBlock}`;
+  const kept = new Set(listDeclarations(requested.events));
+  const lost = listDeclarations(known.events).find((event) => !kept.has(event));
   return lost === undefined ? null : `it also follows "${lost}"`;
 }
 
-function shown({ address, events, startBlock }: Source) {
-  return { address, events: declarationsIn(events), startBlock };
+function toSourceView({ address, events, startBlock }: Source) {
+  return { address, events: listDeclarations(events), startBlock };
 }

@@ -1,10 +1,10 @@
 /** Reads blocks and events from an endpoint, and no more events than one report holds. */
 import { ClusterError } from "../../errors.ts";
 import { z } from "../../framework/service.ts";
-import { shortened } from "./abi.ts";
-import { type RangeSize, rangeSize } from "./rangeSize.ts";
+import { truncateEventData } from "./abi.ts";
+import { createRangeSize, type RangeSize } from "./rangeSize.ts";
 import { type Log, log } from "./seals.ts";
-import type { Block, Place } from "./tables.ts";
+import type { Block, ReadPosition } from "./tables.ts";
 
 /** @see At.rpc */
 export type Rpc = (
@@ -13,13 +13,13 @@ export type Rpc = (
   takeItem?: (item: unknown) => boolean,
 ) => Promise<unknown>;
 
-export type Wanted = {
+export type LogFilter = {
   readonly source: string;
   readonly address: string;
   /** Events as in Solidity, by their first topic. */
   readonly events: Readonly<Record<string, string>>;
   /** Reading starts after this block, or within it if it was read in part. `hash` is "" if nothing is confirmed yet. */
-  readonly cursor: Place;
+  readonly cursor: ReadPosition;
 };
 
 /** The size of a report, in characters or so, before its last event. */
@@ -30,8 +30,8 @@ const dataLengthMax = 500_000;
 const aheadWeightMax = 80 * weightMax;
 
 /** Keyed by source: the events of a block that were read, but not reported yet. */
-export type Ahead = Map<string, Part>;
-type Part = {
+export type ReadAheadCache = Map<string, BlockPart>;
+type BlockPart = {
   readonly filter: string;
   /** The `logIndex` after which it begins. */
   readonly after: number;
@@ -41,23 +41,23 @@ type Part = {
 };
 
 /** A member's cache between two reads, only to call its endpoint less often. */
-export type LogMemory = {
-  readonly ahead: Ahead;
+export type LogCache = {
+  readonly ahead: ReadAheadCache;
   readonly size: RangeSize;
   /** Keyed by source: blocks without events that are not reported yet. */
   readonly empty: Map<string, Empty>;
 };
 type Empty = { readonly filter: string; readonly from: number; readonly to: Block };
 
-export function logMemory(): LogMemory {
-  return { ahead: new Map(), size: rangeSize(blocksMost), empty: new Map() };
+export function createLogCache(): LogCache {
+  return { ahead: new Map(), size: createRangeSize(rangeBlocksMax), empty: new Map() };
 }
 
-const blocksMost = 100_000;
-/** In one look. Then the member reports how far it is, so that others need not read more than that again. */
+const rangeBlocksMax = 100_000;
+/** Maximum ranges in one poll. Then the member reports how far it is, so that others need not read more than that again. */
 const rangesMax = 100;
 
-export type Reading = {
+export type ReadPlan = {
   readonly to: number;
   /** Logs may come later than their block, but not those of this block and older ones. */
   readonly settled: number;
@@ -69,22 +69,22 @@ export type Reading = {
  * Reads from the cursor to `to`, or until the report is full. If a later part fails, it returns what it has read.
  *
  * An endpoint may know a block before it has its logs, or have several machines, some of which lack the block. Asked for
- * a range, it then leaves out those logs without a word. So after `settled` that only shows whether there is something
+ * a range, it then silently omits those logs. So after `settled` that only shows whether there is something
  * to read. What counts is read by the hash of each block, which a machine refuses if it lacks that block.
  */
 export async function readLogs(
   rpc: Rpc,
-  filter: Wanted,
-  { to, settled, wanted }: Reading,
-  memory: LogMemory,
+  filter: LogFilter,
+  { to, settled, wanted }: ReadPlan,
+  cache: LogCache,
 ): Promise<Contents> {
   const { cursor } = filter;
   const begin =
-    cursor.upTo === undefined ? await emptyUntil(rpc, filter, memory) : cursor.block - 1;
-  const report = emptyReport(begin);
+    cursor.upTo === undefined ? await skipKnownEmptyBlocks(rpc, filter, cache) : cursor.block - 1;
+  const report = createReportBuilder(begin);
   try {
     if (cursor.upTo !== undefined) {
-      const { ahead } = memory;
+      const { ahead } = cache;
       await readBlock(rpc, filter, {
         hash: cursor.hash,
         after: cursor.upTo,
@@ -94,11 +94,11 @@ export async function readLogs(
       report.reach(cursor.block);
     }
     const early = Math.min(to, settled);
-    await readRanges(rpc, filter, { from: report.end() + 1, to: early }, memory, report);
+    await readRanges(rpc, filter, { from: report.end() + 1, to: early }, cache, report);
     const from = report.end() + 1;
     if (from > early && !report.isFull()) {
-      const newest = Math.max(wanted, await newestEvent(rpc, filter, { from, to }, memory));
-      await readOneByOne(rpc, filter, { from, to: Math.min(to, newest) }, memory, report);
+      const newest = Math.max(wanted, await findNewestEventBlock(rpc, filter, { from, to }, cache));
+      await readOneByOne(rpc, filter, { from, to: Math.min(to, newest) }, cache, report);
     }
   } catch (error) {
     if (report.end() === begin) throw error;
@@ -107,19 +107,20 @@ export async function readLogs(
 }
 
 type Span = { readonly from: number; readonly to: number };
-type Report = ReturnType<typeof emptyReport>;
+type Report = ReturnType<typeof createReportBuilder>;
 
 async function readRanges(
   rpc: Rpc,
-  wanted: Wanted,
+  filter: LogFilter,
   span: Span,
-  memory: LogMemory,
+  cache: LogCache,
   report: Report,
 ): Promise<void> {
   let ranges = 0;
   if (report.isFull()) return;
-  for await (const { until, logs } of rangesIn(rpc, wanted, span, memory.size)) {
-    if (logs === null) await readWhole(rpc, wanted, await blockAt(rpc, until), memory, report);
+  for await (const { until, logs } of fetchRanges(rpc, filter, span, cache.size)) {
+    if (logs === null)
+      await readWholeBlock(rpc, filter, await requireHeader(rpc, until), cache, report);
     else logs.every(report.take);
     report.reach(until);
     ranges += 1;
@@ -129,53 +130,53 @@ async function readRanges(
 
 async function readOneByOne(
   rpc: Rpc,
-  wanted: Wanted,
+  filter: LogFilter,
   { from, to }: Span,
-  memory: LogMemory,
+  cache: LogCache,
   report: Report,
 ): Promise<void> {
   let parent: Header | null = null;
   for (let number = from; number <= to && !report.isFull(); number += 1) {
-    const block = await blockAt(rpc, number);
-    // The chain has just changed. The next look sees how far it went back.
+    const block = await requireHeader(rpc, number);
+    // The chain has just changed. The next poll sees how far it went back.
     if (parent !== null && (block.parentHash ?? parent.hash) !== parent.hash) return;
-    await readWhole(rpc, wanted, block, memory, report);
+    await readWholeBlock(rpc, filter, block, cache, report);
     report.reach(number, block.hash);
     parent = block;
   }
 }
 
 /** @returns the last block that is known to have events; 0 if there is none */
-async function newestEvent(
+async function findNewestEventBlock(
   rpc: Rpc,
-  wanted: Wanted,
+  filter: LogFilter,
   span: Span,
-  { size }: LogMemory,
+  { size }: LogCache,
 ): Promise<number> {
   let newest = 0;
   try {
-    for await (const { until, logs } of rangesIn(rpc, wanted, span, size)) {
+    for await (const { until, logs } of fetchRanges(rpc, filter, span, size)) {
       newest = logs === null ? until : (logs.at(-1)?.block ?? newest);
     }
   } catch {
-    // The next look shows it.
+    // The next poll shows it.
   }
   return newest;
 }
 
 type Range = {
   readonly until: number;
-  /** null for a single block with more than an answer holds. */
+  /** null for a single block with more than one response holds. */
   readonly logs: readonly Log[] | null;
 };
 
-async function* rangesIn(
+async function* fetchRanges(
   rpc: Rpc,
-  wanted: Wanted,
+  filter: LogFilter,
   { from, to }: Span,
   size: RangeSize,
 ): AsyncGenerator<Range> {
-  const { address, events } = wanted;
+  const { address, events } = filter;
   const topics = [Object.keys(events)];
   for (let next = from; next <= to; ) {
     const until = Math.min(to, next + size.blocks() - 1);
@@ -183,7 +184,7 @@ async function* rangesIn(
     const blocks = until - next + 1;
     let logs: Range["logs"] = null;
     try {
-      logs = logsIn(await rpc("eth_getLogs", [{ address, topics, ...range }]), wanted);
+      logs = parseLogs(await rpc("eth_getLogs", [{ address, topics, ...range }]), filter);
       size.worked(blocks);
     } catch (error) {
       if (!isTooLarge(error)) throw error;
@@ -202,41 +203,50 @@ function isTooLarge(error: unknown): boolean {
 }
 
 /** @returns the last block before which there is nothing to read */
-async function emptyUntil(rpc: Rpc, wanted: Wanted, { empty }: LogMemory): Promise<number> {
-  const { block } = wanted.cursor;
-  const known = empty.get(wanted.source);
-  if (known === undefined || known.filter !== filterOf(wanted)) return block;
+async function skipKnownEmptyBlocks(
+  rpc: Rpc,
+  filter: LogFilter,
+  { empty }: LogCache,
+): Promise<number> {
+  const { block } = filter.cursor;
+  const known = empty.get(filter.source);
+  if (known === undefined || known.filter !== filterKey(filter)) return block;
   if (block < known.from || block >= known.to.block) return block;
-  const now = await headerOf(rpc, known.to.block);
+  const now = await fetchHeader(rpc, known.to.block);
   return now?.hash === known.to.hash ? known.to.block : block;
 }
 
 /** Call this when all blocks from the cursor to this one had no events. */
-export function rememberEmpty(wanted: Wanted, to: Block, { empty }: LogMemory): void {
-  empty.set(wanted.source, { filter: filterOf(wanted), from: wanted.cursor.block, to });
+export function rememberEmpty(filter: LogFilter, to: Block, { empty }: LogCache): void {
+  empty.set(filter.source, { filter: filterKey(filter), from: filter.cursor.block, to });
 }
 
-const filterOf = ({ address, events }: Wanted) => JSON.stringify([address, Object.keys(events)]);
+const filterKey = ({ address, events }: LogFilter) =>
+  JSON.stringify([address, Object.keys(events)]);
 
-function readWhole(
+function readWholeBlock(
   rpc: Rpc,
-  wanted: Wanted,
+  filter: LogFilter,
   { hash }: Block,
-  { ahead }: LogMemory,
+  { ahead }: LogCache,
   { take }: Report,
 ): Promise<void> {
-  return readBlock(rpc, wanted, { hash, after: -1, ahead, take });
+  return readBlock(rpc, filter, { hash, after: -1, ahead, take });
 }
 
 type BlockReading = {
   readonly hash: string;
   readonly after: number;
-  readonly ahead: Ahead;
+  readonly ahead: ReadAheadCache;
   readonly take: (one: Log) => boolean;
 };
 
 /** Reads one block, however many events it has. */
-async function readBlock(rpc: Rpc, wanted: Wanted, { hash, ahead, take, ...from }: BlockReading) {
+async function readBlock(
+  rpc: Rpc,
+  wanted: LogFilter,
+  { hash, ahead, take, ...from }: BlockReading,
+) {
   const filter = { address: wanted.address, topics: [Object.keys(wanted.events)], blockHash: hash };
   for (let { after } = from; ; ) {
     const known = ahead.get(wanted.source);
@@ -255,14 +265,19 @@ async function readBlock(rpc: Rpc, wanted: Wanted, { hash, ahead, take, ...from 
 }
 
 /** Reads events in the chain's order, in which endpoints return them. */
-async function readPart(rpc: Rpc, wanted: Wanted, filter: object, after: number): Promise<Part> {
+async function readPart(
+  rpc: Rpc,
+  wanted: LogFilter,
+  filter: object,
+  after: number,
+): Promise<BlockPart> {
   const logs: Log[] = [];
   let [weight, isEnd] = [0, true];
   await rpc("eth_getLogs", [filter], (item) => {
-    const [one] = logsIn([item], wanted);
+    const [one] = parseLogs([item], wanted);
     if (one === undefined || one.logIndex <= (logs.at(-1)?.logIndex ?? after)) return true;
     logs.push(one);
-    weight += weightOf(one);
+    weight += logWeight(one);
     isEnd = weight < aheadWeightMax;
     return isEnd;
   });
@@ -279,7 +294,7 @@ type Contents = {
 };
 
 /** Every member's report is full at the same event, so that reports can be compared. @param begin the block before it */
-function emptyReport(begin: number) {
+function createReportBuilder(begin: number) {
   const logs: Log[] = [];
   let weight = 0;
   let full: Contents | null = null;
@@ -291,7 +306,7 @@ function emptyReport(begin: number) {
       full = { logs, end: last.block, upTo };
       return false;
     }
-    weight += weightOf(one);
+    weight += logWeight(one);
     logs.push(one);
     return true;
   }
@@ -310,9 +325,9 @@ function emptyReport(begin: number) {
   };
 }
 
-const weightOf = ({ data }: Log) => 500 + data.length;
+const logWeight = ({ data }: Log) => 500 + data.length;
 
-const answered = z.object({
+const rpcLog = z.object({
   blockNumber: z.string(),
   blockHash: z.string(),
   transactionHash: z.string(),
@@ -321,13 +336,13 @@ const answered = z.object({
   topics: z.array(z.string()),
   data: z.string(),
 });
-type Answered = z.infer<typeof answered>;
-const answers = z.array(answered);
+type RpcLog = z.infer<typeof rpcLog>;
+const rpcLogs = z.array(rpcLog);
 
-function logsIn(answer: unknown, { address, events }: Wanted): readonly Log[] {
-  const isAsked = (one: Answered) =>
-    one.address.toLowerCase() === address && Object.hasOwn(events, topicOf(one));
-  const found = answers.parse(answer).filter(isAsked);
+function parseLogs(response: unknown, { address, events }: LogFilter): readonly Log[] {
+  const matchesFilter = (one: RpcLog) =>
+    one.address.toLowerCase() === address && Object.hasOwn(events, firstTopic(one));
+  const found = rpcLogs.parse(response).filter(matchesFilter);
   const logs = found.map((one) =>
     log.parse({
       block: Number(one.blockNumber),
@@ -335,18 +350,22 @@ function logsIn(answer: unknown, { address, events }: Wanted): readonly Log[] {
       blockHash: one.blockHash.toLowerCase(),
       transaction: one.transactionHash.toLowerCase(),
       topics: one.topics.map((topic) => topic.toLowerCase()),
-      data: dataOf(one, events),
+      data: readLogData(one, events),
     }),
   );
   return logs.sort((a, b) => a.block - b.block || a.logIndex - b.logIndex);
 }
 
-const topicOf = ({ topics }: Answered) => topics[0]?.toLowerCase() ?? "";
+const firstTopic = ({ topics }: RpcLog) => topics[0]?.toLowerCase() ?? "";
 
-function dataOf(one: Answered, events: Wanted["events"]): string {
+function readLogData(one: RpcLog, events: LogFilter["events"]): string {
   const data = one.data.toLowerCase();
   if (data.length <= dataLengthMax) return data;
-  return shortened(events[topicOf(one)] ?? "", { topics: one.topics, data }, dataLengthMax);
+  return truncateEventData(
+    events[firstTopic(one)] ?? "",
+    { topics: one.topics, data },
+    dataLengthMax,
+  );
 }
 
 const header = z
@@ -362,7 +381,7 @@ type Header = Block & { readonly parentHash?: string | undefined };
 const hex = (value: number) => `0x${value.toString(16)}`;
 
 /** null if there is no such block. */
-export async function headerOf(rpc: Rpc, at: number | "latest"): Promise<Header | null> {
+export async function fetchHeader(rpc: Rpc, at: number | "latest"): Promise<Header | null> {
   const tag = at === "latest" ? at : hex(at);
   const found = header.parse(await rpc("eth_getBlockByNumber", [tag, false]));
   if (found === null) return null;
@@ -375,8 +394,8 @@ export async function headerOf(rpc: Rpc, at: number | "latest"): Promise<Header 
   };
 }
 
-async function blockAt(rpc: Rpc, number: number): Promise<Header> {
-  const found = await headerOf(rpc, number);
+async function requireHeader(rpc: Rpc, number: number): Promise<Header> {
+  const found = await fetchHeader(rpc, number);
   if (found === null) throw new Error(`the endpoint knows newer blocks, and not ${number}`);
   return found;
 }

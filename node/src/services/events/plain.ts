@@ -11,10 +11,10 @@ type Parameter = AbiParameters.Parameter;
 const wordBytes = 32;
 
 /** @param data 0x-hex @throws Error if its parts, laid side by side, would be longer than the data */
-export function requirePlain(types: readonly Parameter[], data: string): void {
+export function requireNoOverlap(types: readonly Parameter[], data: string): void {
   let left = (data.length - 2) / 2;
 
-  function take(bytes: number): void {
+  function consume(bytes: number): void {
     left -= bytes;
     // Not `left < 0`, because a length of NaN is invalid too.
     if (!(left >= 0)) throw new Error("its parts overlap: expected each of them once");
@@ -29,15 +29,15 @@ export function requirePlain(types: readonly Parameter[], data: string): void {
   function visitRow(parts: readonly Parameter[], start: number): void {
     let at = start;
     for (const part of parts) {
-      const size = sizeOf(part) ?? wordBytes;
-      take(size);
-      if (sizeOf(part) === null) visit(part, start + numberAt(at));
+      const size = staticSize(part) ?? wordBytes;
+      consume(size);
+      if (staticSize(part) === null) visit(part, start + numberAt(at));
       at += size;
     }
   }
 
   function visit(part: Parameter, at: number): void {
-    const list = listIn(part);
+    const list = parseArrayType(part);
     if (list === null && "components" in part) {
       visitRow(part.components, at);
       return;
@@ -45,12 +45,12 @@ export function requirePlain(types: readonly Parameter[], data: string): void {
     const length = list?.length ?? numberAt(at);
     const start = list !== null && list.length !== null ? at : at + wordBytes;
     if (list === null) {
-      take(wordBytes + length);
+      consume(wordBytes + length);
       return;
     }
-    const size = sizeOf(list.item);
+    const size = staticSize(list.item);
     // Even items of size 0 would take time.
-    take(length * Math.max(1, size ?? wordBytes));
+    consume(length * Math.max(1, size ?? wordBytes));
     for (let nth = 0; size === null && nth < length; nth += 1) {
       visit(list.item, start + numberAt(start + nth * wordBytes));
     }
@@ -59,7 +59,7 @@ export function requirePlain(types: readonly Parameter[], data: string): void {
   visitRow(types, 0);
 }
 
-function listIn(
+function parseArrayType(
   part: Parameter,
 ): { readonly item: Parameter; readonly length: number | null } | null {
   const [, type, length = ""] = /^(.*)\[(\d*)\]$/.exec(part.type) ?? [];
@@ -68,14 +68,14 @@ function listIn(
 }
 
 /** The size in bytes; null if it is variable. */
-function sizeOf(part: Parameter): number | null {
-  const list = listIn(part);
+function staticSize(part: Parameter): number | null {
+  const list = parseArrayType(part);
   if (list !== null) {
-    const size = sizeOf(list.item);
+    const size = staticSize(list.item);
     return list.length === null || size === null ? null : list.length * size;
   }
   if (!("components" in part)) return /^(bytes|string)$/.test(part.type) ? null : wordBytes;
-  const sizes = part.components.map(sizeOf);
+  const sizes = part.components.map(staticSize);
   return sizes.reduce<number | null>(
     (sum, size) => (sum === null || size === null ? null : sum + size),
     0,

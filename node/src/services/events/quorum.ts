@@ -1,5 +1,5 @@
 /**
- * Accepts what a quorum of the members has seen alike on the chain.
+ * Accepts what a quorum of the members has seen on the chain.
  *
  * Safety assumes: the endpoints of fewer than a quorum of members lie together.
  * Liveness assumes: a quorum of members has endpoints that are at most some ten blocks apart, and that return all logs
@@ -7,11 +7,11 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { type ReportContext, table, z } from "../../framework/service.ts";
-import { readerOf } from "./abi.ts";
-import { inCluster } from "./clusterEvents.ts";
-import { forgottenOf, undoEvents, wakeHandlers } from "./handlers.ts";
-import { type Log, type LogReport, recentBlocks, type Seals, sealsOf } from "./seals.ts";
-import { chainWanted, newestFirst, onChain, place } from "./tables.ts";
+import { createLogDecoder } from "./abi.ts";
+import { clusterEventTables } from "./clusterEvents.ts";
+import { countDeletedEvents, undoEvents, wakeHandlers } from "./handlers.ts";
+import { computeSeals, type Log, type LogReport, recentBlocks, type Seals } from "./seals.ts";
+import { chainWanted, newestFirst, onChain, readPosition } from "./tables.ts";
 
 export const source = z.object({
   address: z.string(),
@@ -25,14 +25,14 @@ export type Source = z.infer<typeof source>;
 export const tables = {
   ...onChain,
   chainWanted,
-  ...inCluster,
+  ...clusterEventTables,
   sources: table(source, { guarded: true }),
   /** Keyed by source and member: the last report. */
   told: table(z.object({ version: z.int(), seals: z.record(z.string(), z.string()) }), {
     guarded: true,
   }),
   /** Confirmed blocks, the newest first, each with the number of the last event up to its end. */
-  marks: table(place.extend({ total: z.int() }), { guarded: true }),
+  marks: table(readPosition.extend({ total: z.int() }), { guarded: true }),
   /** Keyed by source and member: members that differed from a quorum, and have not agreed with one since. */
   alarms: table(z.object({ block: z.int(), sinceMs: z.number() }), { guarded: true }),
 };
@@ -47,35 +47,36 @@ export const gone = z.object({
 export type Gone = z.infer<typeof gone>;
 const goneSeal = "gone";
 /** How many of the last agreed blocks are stored, for members that report later. */
-const judgedMax = 8;
+const agreedBlocksMax = 8;
 
 /** Takes one member's report, and moves the cursor if it makes a quorum. */
-export function takeSeen(c: WriteContext<LogReport>): void {
+export function applySeenReport(c: WriteContext<LogReport>): void {
   const { source: name, version, blocks, logs } = c.input;
-  const seals = sealsOf(c.input);
+  const seals = computeSeals(c.input);
   const cursor = c.chainCursors.get(name);
   if (cursor === undefined || !c.cluster.members.includes(c.member)) return;
   if (version === cursor.before?.version)
-    judge(c, { source: name, member: c.member }, seals, cursor.before.seals);
+    updateAlarm(c, { source: name, member: c.member }, seals, cursor.before.seals);
   if (version !== cursor.version) return;
-  const agreed = tell(c, seals, blocks);
+  const agreed = recordReport(c, seals, blocks);
   const newest = agreed.at(-1);
   if (newest === undefined) return;
 
   const stored = logs.filter((one) => one.block <= newest.block);
-  store(c, stored, cursor.total);
+  storeEvents(c, stored, cursor.total);
   for (const one of agreed) {
     const total = cursor.total + stored.filter(({ block: at }) => at <= one.block).length;
     c.marks.set(newestFirst(name, one.block), { ...one, total });
   }
-  thin(c, name, newest.block);
-  const judged = agreed.slice(-judgedMax).map(({ block: at }) => [at, seals[at] ?? ""]);
-  const before = { version, seals: Object.fromEntries(judged) };
+  pruneMarks(c, name, newest.block);
+  const agreedSeals = agreed.slice(-agreedBlocksMax).map(({ block: at }) => [at, seals[at] ?? ""]);
+  const before = { version, seals: Object.fromEntries(agreedSeals) };
   const total = cursor.total + stored.length;
   c.chainCursors.set(name, { ...newest, version: c.index, total, before });
   for (const member of c.cluster.members) {
     const report = c.told.get(`${name}/${member}`);
-    if (report?.version === version) judge(c, { source: name, member }, report.seals, before.seals);
+    if (report?.version === version)
+      updateAlarm(c, { source: name, member }, report.seals, before.seals);
   }
   if (newest.timestamp > (c.chainTime.get()?.timestamp ?? 0)) c.chainTime.set(newest);
   wakeHandlers(c);
@@ -86,11 +87,11 @@ export function takeSeen(c: WriteContext<LogReport>): void {
  *
  * @returns the events that this reverted, by `nth`; null if some of them are deleted already: then nothing changes
  */
-export function takeGone(c: WriteContext<Gone>): readonly number[] | null {
+export function applyGoneReport(c: WriteContext<Gone>): readonly number[] | null {
   const { source: name, version, back } = c.input;
   const cursor = c.chainCursors.get(name);
   if (cursor?.version !== version || !c.cluster.members.includes(c.member)) return [];
-  if (tell(c, { [back]: goneSeal }, [{ block: back }]).length === 0) return [];
+  if (recordReport(c, { [back]: goneSeal }, [{ block: back }]).length === 0) return [];
 
   const mark = c.marks.get(newestFirst(name, back)) ?? {
     block: back,
@@ -98,7 +99,7 @@ export function takeGone(c: WriteContext<Gone>): readonly number[] | null {
     timestamp: 0,
     total: 0,
   };
-  if (mark.total < forgottenOf(c, name)) return null;
+  if (mark.total < countDeletedEvents(c, name)) return null;
   const reverted: number[] = [];
   for (const [id, event] of c.chainEvents.entries(`${name}/`)) {
     if (event.nth <= mark.total) break;
@@ -116,8 +117,8 @@ export function takeGone(c: WriteContext<Gone>): readonly number[] | null {
   return reverted;
 }
 
-/** Stores a member's report. @returns those of the blocks that a quorum sees alike */
-function tell<Of extends { readonly block: number }>(
+/** Stores a member's report. @returns those of the blocks on which a quorum agrees */
+function recordReport<Of extends { readonly block: number }>(
   { told, member, cluster, input }: WriteContext<LogReport | Gone>,
   seals: Seals,
   blocks: readonly Of[],
@@ -126,20 +127,22 @@ function tell<Of extends { readonly block: number }>(
   const id = `${name}/${member}`;
   const report = { version, seals };
   if (!isDeepStrictEqual(told.get(id), report)) told.set(id, report);
-  const words = cluster.members.map((one) => told.get(`${name}/${one}`));
+  const reports = cluster.members.map((one) => told.get(`${name}/${one}`));
   return blocks.filter(({ block: at }) => {
-    const alike = words.filter((word) => word?.version === version && word.seals[at] === seals[at]);
-    return alike.length > cluster.members.length / 2;
+    const matching = reports.filter(
+      (other) => other?.version === version && other.seals[at] === seals[at],
+    );
+    return matching.length > cluster.members.length / 2;
   });
 }
 
-function judge(
+function updateAlarm(
   { alarms, now }: Pick<WriteContext<unknown>, "alarms" | "now">,
-  who: { readonly source: string; readonly member: string },
+  reporter: { readonly source: string; readonly member: string },
   seals: Seals,
   agreed: Seals,
 ): void {
-  const id = `${who.source}/${who.member}`;
+  const id = `${reporter.source}/${reporter.member}`;
   const common = Object.keys(agreed).filter((block) => block in seals);
   const isGone = Object.values(seals).includes(goneSeal);
   const other = isGone ? Object.keys(agreed)[0] : common.find((at) => agreed[at] !== seals[at]);
@@ -151,10 +154,10 @@ function judge(
 /** Members hold all events in memory, so longer data is stored only once, decoded. */
 const rawBytesMax = 512;
 
-function store(c: WriteContext<LogReport>, logs: readonly Log[], total: number): void {
+function storeEvents(c: WriteContext<LogReport>, logs: readonly Log[], total: number): void {
   const { source: name } = c.input;
   const source = c.sources.get(name);
-  const read = readerOf(source?.events ?? {});
+  const read = createLogDecoder(source?.events ?? {});
   for (const [at, { topics, data, ...where }] of logs.entries()) {
     const nth = total + at + 1;
     c.chainEvents.set(newestFirst(name, nth), {
@@ -170,7 +173,11 @@ function store(c: WriteContext<LogReport>, logs: readonly Log[], total: number):
 }
 
 /** Keeps fewer marks the older they are. A deep reorganisation then returns to one that is somewhat older still. */
-function thin({ marks }: Pick<WriteContext<unknown>, "marks">, name: string, newest: number): void {
+function pruneMarks(
+  { marks }: Pick<WriteContext<unknown>, "marks">,
+  name: string,
+  newest: number,
+): void {
   let last = Number.POSITIVE_INFINITY;
   for (const [id, { block: at }] of marks.entries(`${name}/`)) {
     if (last - at < Math.floor((newest - at) / recentBlocks)) marks.delete(id);

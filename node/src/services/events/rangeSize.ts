@@ -1,6 +1,6 @@
 /**
  * How many blocks to read the logs of at once. Endpoints allow from 10 blocks to any number, some depending on what is
- * in them, and few say how many. So the size that works is searched for, kept, and tried anew now and then.
+ * in them, and few say how many. So the size that works is searched for, kept, and probed again now and then.
  */
 export type RangeSize = {
   blocks(): number;
@@ -14,7 +14,7 @@ export type RangeSize = {
 const retryAfter = { least: 4, most: 128 } as const;
 
 /** @param most the first size that is tried */
-export function rangeSize(most: number): RangeSize {
+export function createRangeSize(most: number): RangeSize {
   let size = most;
   let allowed = 0;
   let tooLong = Number.POSITIVE_INFINITY;

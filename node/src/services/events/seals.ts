@@ -1,7 +1,7 @@
 /** Members compare seals: hashes of a block and of all events between the cursor and it. */
 import { createHash } from "node:crypto";
 import { z } from "../../framework/service.ts";
-import { type Place, place } from "./tables.ts";
+import { type ReadPosition, readPosition } from "./tables.ts";
 
 const hex = z.string().regex(/^0x[0-9a-f]*$/);
 
@@ -20,7 +20,7 @@ export const seen = z.object({
   source: z.string(),
   version: z.int(),
   /** Several blocks, because members see different heads; the oldest first. The last one may be read in part. */
-  blocks: z.array(place).min(1).max(128),
+  blocks: z.array(readPosition).min(1).max(128),
   /** All events up to the last block, in the chain's order. */
   logs: z.array(log),
 });
@@ -34,10 +34,10 @@ export const recentBlocks = 64;
 
 const sealCharacters = 32;
 
-export function sealsOf({ blocks, logs }: Pick<LogReport, "blocks" | "logs">): Seals {
+export function computeSeals({ blocks, logs }: Pick<LogReport, "blocks" | "logs">): Seals {
   let [events, next] = ["", 0];
   return Object.fromEntries(
-    blocks.map((one: Place) => {
+    blocks.map((one: ReadPosition) => {
       for (let at = logs[next]; at !== undefined && at.block <= one.block; at = logs[next]) {
         const { blockHash, transaction, logIndex, topics, data } = at;
         events = digest([events, at.block, blockHash, transaction, logIndex, topics, data]);

@@ -7,10 +7,10 @@ import type { tables } from "./quorum.ts";
 import type { ChainEvent } from "./tables.ts";
 
 type Tables = Pick<QueryContext<typeof tables, unknown, unknown>, keyof typeof tables>;
-type Listed = ChainEvent & { readonly processed: boolean };
+type ListedEvent = ChainEvent & { readonly processed: boolean };
 type Conditions = "source" | "name" | "contract" | "block" | "transaction" | "state" | "processed";
 /** undefined for any value. */
-export type Wanted = { readonly [Name in Conditions]?: Listed[Name] | undefined };
+export type EventFilter = { readonly [Name in Conditions]?: ListedEvent[Name] | undefined };
 
 type Bounds = {
   readonly skip: number;
@@ -19,21 +19,23 @@ type Bounds = {
   readonly toBlock?: number | undefined;
 };
 
-/** Some 0.5 ms of work. */
-const eventsAtOnce = 50;
+/** About 0.5 ms of work. */
+const eventsPerStep = 50;
 
-export function* select(
+export function* selectEvents(
   c: Tables,
-  { skip, limit, fromBlock = 0, toBlock = Infinity, ...wanted }: Wanted & Bounds,
-): Steps<readonly Listed[]> {
-  const conditions = Object.entries(wanted).filter(([, value]) => value !== undefined);
-  const found: Listed[] = [];
-  let [left, looked] = [skip, 0];
-  for (const event of isAboutCluster(c, wanted) ? ofCluster(c) : ofChain(c, wanted)) {
-    looked += 1;
-    if (looked % eventsAtOnce === 0) yield;
+  { skip, limit, fromBlock = 0, toBlock = Infinity, ...filter }: EventFilter & Bounds,
+): Steps<readonly ListedEvent[]> {
+  const conditions = Object.entries(filter).filter(([, value]) => value !== undefined);
+  const found: ListedEvent[] = [];
+  let [left, scanned] = [skip, 0];
+  for (const event of isAboutCluster(c, filter)
+    ? listClusterEvents(c)
+    : listChainEvents(c, filter)) {
+    scanned += 1;
+    if (scanned % eventsPerStep === 0) yield;
     if (event.block < fromBlock || event.block > toBlock) continue;
-    if (conditions.some(([name, value]) => event[name as keyof Wanted] !== value)) continue;
+    if (conditions.some(([name, value]) => event[name as keyof EventFilter] !== value)) continue;
     if (left > 0) left -= 1;
     else if (found.push(event) === limit) break;
   }
@@ -41,7 +43,7 @@ export function* select(
 }
 
 /** A followed contract goes first: with the source's name, and with the names of its events. */
-function isAboutCluster({ sources }: Tables, { source, name }: Wanted): boolean {
+function isAboutCluster({ sources }: Tables, { source, name }: EventFilter): boolean {
   if (source !== undefined) return source === clusterSource && !sources.has(source);
   if (!clusterEventName.safeParse(name).success) return false;
   const declared = [...sources.entries()].flatMap(([, { events }]) => Object.values(events));
@@ -49,7 +51,7 @@ function isAboutCluster({ sources }: Tables, { source, name }: Wanted): boolean 
 }
 
 /** They are on no chain: the fields that name a place there are empty. */
-function* ofCluster({ clusterEvents }: Tables): Generator<Listed> {
+function* listClusterEvents({ clusterEvents }: Tables): Generator<ListedEvent> {
   for (const [, event] of clusterEvents.entries()) {
     yield {
       source: clusterSource,
@@ -65,16 +67,19 @@ function* ofCluster({ clusterEvents }: Tables): Generator<Listed> {
   }
 }
 
-function* ofChain(c: Tables, { source }: Wanted): Generator<Listed> {
+function* listChainEvents(c: Tables, { source }: EventFilter): Generator<ListedEvent> {
   const all = [...c.sources.entries()].map(([name]) => name);
   const names = all.filter((name) => source === undefined || name === source);
   const marks = new Map(names.map((name) => [name, isProcessed(c, name)]));
-  for (const event of merged(c.chainEvents, names)) {
+  for (const event of mergeNewestFirst(c.chainEvents, names)) {
     yield { ...event, processed: marks.get(event.source)?.(event) === true };
   }
 }
 
-function* merged(events: Rows<ChainEvent>, sources: readonly string[]): Generator<ChainEvent> {
+function* mergeNewestFirst(
+  events: Rows<ChainEvent>,
+  sources: readonly string[],
+): Generator<ChainEvent> {
   const rows = sources.map((source) => events.entries(`${source}/`));
   const heads = rows.map((each) => each.next().value?.[1]);
   for (;;) {

@@ -1,10 +1,10 @@
-/** The contracts that are followed: how one begins and ends, and what is deleted with it. */
+/** Starts and stops following contracts, and deletes their data. */
 import { service, type TimerContext, z } from "../../framework/service.ts";
 import { type Source, tables } from "./quorum.ts";
 import { newestFirst } from "./tables.ts";
 
 /** How long reverted events stay visible. */
-const keptMs = 86_400_000;
+const revertedRetentionMs = 86_400_000;
 /** Rows deleted in one log entry. */
 const deletedMax = 1_000;
 
@@ -23,7 +23,7 @@ const drop = base.timer("drop", dropped, (c) => {
     }
   }
   const followed = c.sources.get(source);
-  if (again && followed !== undefined) begin(c, source, followed);
+  if (again && followed !== undefined) startFollowing(c, source, followed);
   else c.sources.delete(source);
 });
 
@@ -39,7 +39,7 @@ const forget = base.timer(
       const id = newestFirst(source, nth);
       if (!undo.has(nth) && c.chainEvents.get(id)?.state === "reverted") c.chainEvents.delete(id);
     }
-    forgetLater(c, source, kept);
+    scheduleDeletion(c, source, kept);
   },
 );
 
@@ -48,14 +48,14 @@ type WriteContext = Pick<
   "sources" | "chainCursors" | "chainHandlers" | "at" | "now" | "index"
 >;
 
-export function begin(c: WriteContext, name: string, followed: Source): void {
+export function startFollowing(c: WriteContext, name: string, followed: Source): void {
   c.sources.set(name, followed);
   const before = { block: followed.startBlock - 1, hash: "", timestamp: 0 };
   c.chainCursors.set(name, { ...before, version: c.index, total: 0 });
 }
 
 /** @param again whether to follow it again from its first block; else its name is free once its rows are deleted */
-export function end(c: WriteContext, source: string, { again = false } = {}): void {
+export function stopFollowing(c: WriteContext, source: string, { again = false } = {}): void {
   c.chainCursors.delete(source);
   for (const [id] of c.chainHandlers.entries()) {
     if (id.endsWith(`/${source}`)) c.chainHandlers.delete(id);
@@ -64,6 +64,11 @@ export function end(c: WriteContext, source: string, { again = false } = {}): vo
 }
 
 /** @param reverted events by their `nth` */
-export function forgetLater(c: WriteContext, source: string, reverted: readonly number[]): void {
-  if (reverted.length > 0) c.at(c.now + keptMs, forget, { source, reverted: [...reverted] });
+export function scheduleDeletion(
+  c: WriteContext,
+  source: string,
+  reverted: readonly number[],
+): void {
+  if (reverted.length > 0)
+    c.at(c.now + revertedRetentionMs, forget, { source, reverted: [...reverted] });
 }

@@ -30,7 +30,7 @@ export const chainEvent = z.object({
 });
 export type ChainEvent = z.infer<typeof chainEvent>;
 
-/** A block that a quorum of members saw alike. */
+/** A block on which a quorum of members agrees. */
 export const block = z.object({
   block: z.int(),
   hash: z.string(),
@@ -40,13 +40,13 @@ export const block = z.object({
 export type Block = z.infer<typeof block>;
 
 /** How far a source was read. */
-export const place = block.extend({
+export const readPosition = block.extend({
   /** For a block with more events than one report holds: the `logIndex` of the last event that was read. */
   upTo: z.int().optional(),
 });
-export type Place = z.infer<typeof place>;
+export type ReadPosition = z.infer<typeof readPosition>;
 
-export const cursor = place.extend({
+export const cursor = readPosition.extend({
   /** Changes with the cursor. A member's report counts for the cursor that it was made for. */
   version: z.int(),
   /** How many events the source has had. */
@@ -71,8 +71,8 @@ const handler = z.object({
   /** The last events that it skipped, the newest last, and why. */
   passed: z.array(z.object({ nth: z.int(), error: z.string() })).default([]),
 });
-export type Handling = z.infer<typeof handler>;
-export const idle: Handling = handler.parse({});
+export type HandlerState = z.infer<typeof handler>;
+export const idle: HandlerState = handler.parse({});
 
 /** Whether somebody needs the chain's time. Other services' commands may set it too. An idle cluster writes nothing. */
 export const chainWanted = value(z.boolean(), key("wanted"));

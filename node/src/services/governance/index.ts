@@ -6,50 +6,60 @@ import { type QueryContext, type Rows, service } from "../../framework/service.t
 import type { Steps } from "../../store/steps.ts";
 import { type ChainEvent, onEvents } from "../events/handlers.ts";
 import { address } from "../signed.ts";
-import { jobFeeIn, onJobBook, onParams, parametersIn } from "./parameters.ts";
-import { byUrgency, keepQuorums, standing } from "./phases.ts";
+import { onJobBook, onParams, readJobFee, readParameters } from "./parameters.ts";
+import { byUrgency, snapshotQuorums, withPhase } from "./phases.ts";
 import { onGovernor, onTimelock } from "./proposals.ts";
 import {
-  earnedLately,
+  earnedInLast30Days,
   earnedNow,
-  nobody,
   onStaking,
   onToken,
   perToken,
-  stakeOf,
-  supplyIn,
-  totalsIn,
+  readStakeTotals,
+  readSupply,
+  toStakeView,
+  zeroAddress,
 } from "./stakes.ts";
-import { type Books, books } from "./tables.ts";
+import { type GovernanceTables, governanceTables } from "./tables.ts";
 import { unknownProposal, withCallsToSign } from "./toSign.ts";
 
 /** The contracts, by the names under which they are followed, each with the tables that hold only its data. */
 const contracts = {
   clustertoken: {
-    take(c: Books, event: ChainEvent) {
+    handle(c: GovernanceTables, event: ChainEvent) {
       const { to } = event.args ?? {};
       // Burning reduces the supply, on which quorums depend.
-      if (to === nobody) keepQuorums(c);
+      if (to === zeroAddress) snapshotQuorums(c);
       onToken(c, event);
     },
-    kept: (c: Books) => [c.balances],
+    tables: (c: GovernanceTables) => [c.balances],
   },
   staking: {
-    take: onStaking,
-    kept: (c: Books) => [c.stakes, c.stakeTotals, c.sharing, c.earnedByDay],
+    handle: onStaking,
+    tables: (c: GovernanceTables) => [c.stakes, c.stakeTotals, c.sharing, c.earnedByDay],
   },
   governor: {
-    take: onGovernor,
-    kept: (c: Books) => [c.proposals, c.proposed, c.tallies, c.votes, c.quorumPercent, c.expiry],
+    handle: onGovernor,
+    tables: (c: GovernanceTables) => [
+      c.proposals,
+      c.proposed,
+      c.tallies,
+      c.votes,
+      c.quorumPercent,
+      c.expiry,
+    ],
   },
-  timelock: { take: onTimelock, kept: (c: Books) => [c.operations] },
-  clusterparams: { take: onParams, kept: (c: Books) => [c.parameterChanges, c.suspectAfterMs] },
-  jobbook: { take: onJobBook, kept: (c: Books) => [c.jobFees] },
+  timelock: { handle: onTimelock, tables: (c: GovernanceTables) => [c.operations] },
+  clusterparams: {
+    handle: onParams,
+    tables: (c: GovernanceTables) => [c.parameterChanges, c.suspectAfterMs],
+  },
+  jobbook: { handle: onJobBook, tables: (c: GovernanceTables) => [c.jobFees] },
 };
 
-const base = service("governance", books);
-for (const [source, { take, kept }] of Object.entries(contracts)) {
-  const handle = (event: ChainEvent, c: Books) => {
+const base = service("governance", governanceTables);
+for (const [source, { handle: take, tables: kept }] of Object.entries(contracts)) {
+  const handle = (event: ChainEvent, c: GovernanceTables) => {
     // The first event of a contract that replaces another one.
     if (event.nth === 1 && event.state === "confirmed") kept(c).forEach(clear);
     take(c, event);
@@ -58,16 +68,16 @@ for (const [source, { take, kept }] of Object.entries(contracts)) {
   onEvents(base, source, handle, { byAnyone: source !== "jobbook", forgets: true });
 }
 
-type Kept =
+type ClearableField =
   | { entries(): Iterable<[id: string, row: unknown]>; delete(id: string): boolean }
   | { delete(): boolean };
 
-function clear(rows: Kept): void {
+function clear(rows: ClearableField): void {
   if ("entries" in rows) for (const [id] of rows.entries()) rows.delete(id);
   else rows.delete();
 }
 
-type Following = Pick<QueryContext<typeof books, unknown, unknown>, "chainCursors">;
+type Following = Pick<QueryContext<typeof governanceTables, unknown, unknown>, "chainCursors">;
 
 /** Data of a contract that is no longer followed does not count. */
 function isFollowed({ chainCursors }: Following, source: keyof typeof contracts): boolean {
@@ -86,7 +96,7 @@ export const governance = withCallsToSign(base)
       about:
         "supply, stakes, rewards and parameters (JOB_FEE_BASIS_POINTS: hundredths of a percent); null where no such contract is followed",
     },
-    overviewOf,
+    buildOverview,
   )
   .query(
     "GET /api/v1/governance/stats",
@@ -95,7 +105,7 @@ export const governance = withCallsToSign(base)
       about:
         "as /api/v1/governance, and the numbers of stakers and proposals; `circulating`: neither staked nor in the timelock",
     },
-    statsOf,
+    computeStats,
   )
   .query(
     "GET /api/v1/governance/accounts/:address",
@@ -108,7 +118,7 @@ export const governance = withCallsToSign(base)
       }
       const balance = isFollowed(c, "clustertoken") ? c.balances.get(read.data) : undefined;
       const stake = isFollowed(c, "staking") ? c.stakes.get(read.data) : undefined;
-      return { address: read.data, balance: balance ?? "0", ...stakeOf(c, stake) };
+      return { address: read.data, balance: balance ?? "0", ...toStakeView(c, stake) };
     },
   )
   .query(
@@ -120,7 +130,7 @@ export const governance = withCallsToSign(base)
     },
     (c) =>
       (isFollowed(c, "governor") ? [...c.proposals.entries()] : [])
-        .map(([, proposal]) => standing(c, proposal))
+        .map(([, proposal]) => withPhase(c, proposal))
         .sort(byUrgency)
         .slice(0, listedMax),
   )
@@ -132,63 +142,65 @@ export const governance = withCallsToSign(base)
       const known = isFollowed(c, "governor") ? c.proposals.get(id) : undefined;
       const proposal = known ?? c.refuse(404, "proposal.unknown", unknownProposal(id));
       const votes = [...c.votes.entries(`${id}/`)];
-      const voters = votes.map(([place, vote]) => ({
-        voter: place.slice(place.lastIndexOf("/") + 1),
+      const voters = votes.map(([key, vote]) => ({
+        voter: key.slice(key.lastIndexOf("/") + 1),
         ...vote,
       }));
-      return { ...standing(c, proposal), ...c.proposed.get(id), voters: voters.reverse() };
+      return { ...withPhase(c, proposal), ...c.proposed.get(id), voters: voters.reverse() };
     },
   );
 
-type Reading = QueryContext<typeof books, unknown, unknown>;
+type ReadContext = QueryContext<typeof governanceTables, unknown, unknown>;
 
-function overviewOf(c: Reading) {
-  const { earnedPerUnit: _earned, ...stakes } = totalsIn(c);
+function buildOverview(c: ReadContext) {
+  const { earnedPerUnit: _earned, ...stakes } = readStakeTotals(c);
   const earnings = {
     earnedPerToken: perToken(earnedNow(c)),
-    earnedPerTokenIn30Days: perToken(earnedLately(c)),
+    earnedPerTokenIn30Days: perToken(earnedInLast30Days(c)),
   };
   const ifFollowed = <Value>(source: keyof typeof contracts, value: Value) =>
     isFollowed(c, source) ? value : null;
   return {
-    supply: ifFollowed("clustertoken", supplyIn(c)),
+    supply: ifFollowed("clustertoken", readSupply(c)),
     stakes: ifFollowed("staking", { ...stakes, ...earnings }),
     parameters: ifFollowed("clusterparams", {
-      ...parametersIn(c.parameterChanges),
-      ...(isFollowed(c, "jobbook") && { JOB_FEE_BASIS_POINTS: jobFeeIn(c) }),
+      ...readParameters(c.parameterChanges),
+      ...(isFollowed(c, "jobbook") && { JOB_FEE_BASIS_POINTS: readJobFee(c) }),
     }),
   };
 }
 
-/** Some 0.3 ms of work. */
-const rowsAtOnce = 50;
+/** About 0.3 ms of work. */
+const rowsPerStep = 50;
 
-function* statsOf(c: Reading) {
-  const overview = overviewOf(c);
+function* computeStats(c: ReadContext) {
+  const overview = buildOverview(c);
   const { supply, stakes } = overview;
-  const held = (source: string) => {
+  const balanceOfContract = (source: string) => {
     const [, event] = c.chainEvents.entries(`${source}/`).next().value ?? [];
     return BigInt((event && c.balances.get(event.contract)) ?? 0);
   };
   const noPrice = "the cluster knows no price of its token; see stakes.earnedPerTokenIn30Days";
   return {
     ...overview,
-    circulating: supply && String(BigInt(supply) - held("staking") - held("timelock")),
+    circulating:
+      supply &&
+      String(BigInt(supply) - balanceOfContract("staking") - balanceOfContract("timelock")),
     staked: stakes?.staked ?? null,
-    stakers: stakes && (yield* countOf(c.stakes, ({ staked }) => staked !== "0")),
-    proposals: isFollowed(c, "governor") ? yield* countOf(c.proposals, () => true) : null,
+    stakers: stakes && (yield* countRows(c.stakes, ({ staked }) => staked !== "0")),
+    proposals: isFollowed(c, "governor") ? yield* countRows(c.proposals, () => true) : null,
     marketCap: null,
     apr: null,
     reasons: { marketCap: noPrice, apr: noPrice },
   };
 }
 
-function* countOf<Row>(rows: Rows<Row>, counts: (row: Row) => boolean): Steps<number> {
-  let [looked, count] = [0, 0];
+function* countRows<Row>(rows: Rows<Row>, counts: (row: Row) => boolean): Steps<number> {
+  let [scanned, count] = [0, 0];
   for (const [, row] of rows.entries()) {
     count += Number(counts(row));
-    looked += 1;
-    if (looked % rowsAtOnce === 0) yield;
+    scanned += 1;
+    if (scanned % rowsPerStep === 0) yield;
   }
   return count;
 }

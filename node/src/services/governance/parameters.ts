@@ -5,12 +5,12 @@
 import { z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import type { ChainEvent } from "../events/handlers.ts";
-import type { Books } from "./tables.ts";
+import type { GovernanceTables } from "./tables.ts";
 
 type Changes = Rows<{ readonly name: string; readonly value: number }>;
 
 /** All parameters that members follow. `value` counts until a vote changes it. Votes are clamped to the bounds. */
-export const followed = {
+export const governedParameters = {
   // With a lower value, a leader would be deposed for the time that its services take. With a higher one, writes would
   // fail for long after a leader's end.
   SUSPECT_AFTER_MS: { value: 1_000, least: 1_000, most: 60_000 },
@@ -23,9 +23,9 @@ export const followed = {
   REPUTATION_LOST_ABANDONED: { value: 25, least: 0, most: 500 },
   REPUTATION_LOST_TIMED_OUT: { value: 25, least: 0, most: 500 },
 } as const;
-export type Followed = Readonly<Record<keyof typeof followed, number>>;
+export type GovernedParameters = Readonly<Record<keyof typeof governedParameters, number>>;
 
-const set = z.object({
+const parameterSet = z.object({
   version: z.coerce.number(),
   name: z.string(),
   /** Values that a number cannot represent exactly become the largest that it can. */
@@ -33,14 +33,14 @@ const set = z.object({
 });
 
 /** The newest value of each name. */
-export function parametersIn(changes: Changes): Readonly<Record<string, number>> {
+export function readParameters(changes: Changes): Readonly<Record<string, number>> {
   return Object.fromEntries([...changes.entries()].map(([, { name, value }]) => [name, value]));
 }
 
 /** The values in force. */
-export function followedIn(changes: Changes): Followed {
-  const changed = parametersIn(changes);
-  const all = Object.entries(followed).map(([name, { value, least, most }]) => {
+export function readEffectiveParameters(changes: Changes): GovernedParameters {
+  const changed = readParameters(changes);
+  const all = Object.entries(governedParameters).map(([name, { value, least, most }]) => {
     return [name, Math.min(most, Math.max(least, changed[name] ?? value))];
   });
   return Object.fromEntries(all);
@@ -49,7 +49,10 @@ export function followedIn(changes: Changes): Followed {
 const feeSet = z.object({ basisPoints: z.coerce.number() });
 
 /** The job book's own fee. Members only report it, because the contract takes it. */
-export function onJobBook({ jobFees }: Books, { name, args, nth, state }: ChainEvent): void {
+export function onJobBook(
+  { jobFees }: GovernanceTables,
+  { name, args, nth, state }: ChainEvent,
+): void {
   if (name !== "FeeSet") return;
   const id = String(nth).padStart(16, "0");
   if (state === "reverted") jobFees.delete(id);
@@ -57,22 +60,22 @@ export function onJobBook({ jobFees }: Books, { name, args, nth, state }: ChainE
 }
 
 /** In hundredths of a percent. */
-export function jobFeeIn({ jobFees }: { readonly jobFees: Rows<number> }): number {
+export function readJobFee({ jobFees }: { readonly jobFees: Rows<number> }): number {
   return [...jobFees.entries()].at(-1)?.[1] ?? 0;
 }
 
 export function onParams(
-  { parameterChanges, suspectAfterMs }: Books,
+  { parameterChanges, suspectAfterMs }: GovernanceTables,
   { name: event, args, state }: ChainEvent,
 ): void {
   if (event !== "ParameterSet") return;
-  const { version, name, value } = set.parse(args);
+  const { version, name, value } = parameterSet.parse(args);
   // Padded, so that ids sort by version.
   const id = String(version).padStart(16, "0");
   if (state === "reverted") parameterChanges.delete(id);
   else parameterChanges.set(id, { name, value });
   if (name !== "SUSPECT_AFTER_MS") return;
-  if (name in parametersIn(parameterChanges)) {
-    suspectAfterMs.set(followedIn(parameterChanges)[name]);
+  if (name in readParameters(parameterChanges)) {
+    suspectAfterMs.set(readEffectiveParameters(parameterChanges)[name]);
   } else suspectAfterMs.delete();
 }

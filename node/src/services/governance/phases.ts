@@ -1,7 +1,7 @@
 /** The phases of proposals, with the names and rules of OpenZeppelin's `Governor`. */
 import type { QueryContext } from "../../framework/service.ts";
-import { secondsNow, supplyIn } from "./stakes.ts";
-import type { Books, books, Proposal, Tally } from "./tables.ts";
+import { readSupply, secondsNow } from "./stakes.ts";
+import type { GovernanceTables, governanceTables, Proposal, Tally } from "./tables.ts";
 
 export type Phase =
   | "pending"
@@ -14,60 +14,60 @@ export type Phase =
   | "canceled";
 
 export type PhaseContext = Pick<
-  QueryContext<typeof books, unknown, unknown>,
+  QueryContext<typeof governanceTables, unknown, unknown>,
   "balances" | "chainTime" | "expiry" | "now" | "operations" | "quorumPercent" | "tallies"
 >;
 
 export const noVotes: Tally = { against: "0", for: "0", abstain: "0", voters: 0 };
 
 /** A proposal with its votes, and the `quorum` that votes for it and abstentions have to reach together. */
-export function standing(c: PhaseContext, { operation, extendedTo, ...rest }: Proposal) {
+export function withPhase(c: PhaseContext, { operation, extendedTo, ...rest }: Proposal) {
   const done = operation === null ? undefined : c.operations.get(operation);
   const outcome = rest.outcome ?? done ?? null;
   const votes = c.tallies.get(rest.id) ?? noVotes;
   const endsAt = Math.max(rest.endsAt, extendedTo ?? 0);
-  const proposal = { ...rest, endsAt, outcome, quorum: rest.quorum ?? quorumNow(c), votes };
-  const phase = phaseOf(proposal, secondsNow(c));
+  const proposal = { ...rest, endsAt, outcome, quorum: rest.quorum ?? currentQuorum(c), votes };
+  const phase = computePhase(proposal, secondsNow(c));
   const isOver = secondsNow(c) > endsAt + (c.expiry.get() ?? Number.POSITIVE_INFINITY);
   const isExpired = isOver && (phase === "succeeded" || phase === "queued");
   return { ...proposal, phase: isExpired ? ("expired" as const) : phase };
 }
 
-type Standing = Omit<Proposal, "operation" | "extendedTo"> & { readonly votes: Tally };
+type TalliedProposal = Omit<Proposal, "operation" | "extendedTo"> & { readonly votes: Tally };
 
-function phaseOf(proposal: Standing, nowSeconds: number): Phase {
+function computePhase(proposal: TalliedProposal, nowSeconds: number): Phase {
   if (proposal.outcome !== null) return proposal.outcome;
   if (proposal.readyAt !== null) return "queued";
   if (nowSeconds <= proposal.startsAt) return "pending";
   if (nowSeconds <= proposal.endsAt) return "active";
-  return isCarried(proposal) ? "succeeded" : "defeated";
+  return hasPassed(proposal) ? "succeeded" : "defeated";
 }
 
-function isCarried({ quorum, votes }: Standing): boolean {
+function hasPassed({ quorum, votes }: TalliedProposal): boolean {
   const [yes, no, abstain] = [votes.for, votes.against, votes.abstain].map(BigInt) as Three;
   return yes > no && yes + abstain >= BigInt(quorum ?? 0);
 }
 type Three = [bigint, bigint, bigint];
 
-type Shown = Standing & { readonly phase: Phase };
+type ProposalView = TalliedProposal & { readonly phase: Phase };
 
 /** For sorting: open proposals come first, so that newer ones cannot hide them. */
-export function byUrgency(one: Shown, other: Shown): number {
-  const open = Number(isGoingOn(other.phase)) - Number(isGoingOn(one.phase));
-  const voted = isGoingOn(one.phase) ? Number(weightOn(other) - weightOn(one)) : 0;
+export function byUrgency(one: ProposalView, other: ProposalView): number {
+  const open = Number(isOpen(other.phase)) - Number(isOpen(one.phase));
+  const voted = isOpen(one.phase) ? Number(totalVoteWeight(other) - totalVoteWeight(one)) : 0;
   return open || voted || other.startsAt - one.startsAt;
 }
 
-const weightOn = ({ votes }: Standing): bigint =>
+const totalVoteWeight = ({ votes }: TalliedProposal): bigint =>
   BigInt(votes.for) + BigInt(votes.against) + BigInt(votes.abstain);
 
-export function isGoingOn(phase: Phase): boolean {
+export function isOpen(phase: Phase): boolean {
   return ["pending", "active", "succeeded", "queued"].includes(phase);
 }
 
 /** Call it before the supply or the share changes, because a vote keeps the quorum that applied when it began. */
-export function keepQuorums(c: Books): void {
-  const quorum = quorumNow(c);
+export function snapshotQuorums(c: GovernanceTables): void {
+  const quorum = currentQuorum(c);
   if (quorum === null) return;
   for (const [id, proposal] of c.proposals.entries()) {
     const hasBegun = secondsNow(c) > proposal.startsAt;
@@ -76,7 +76,7 @@ export function keepQuorums(c: Books): void {
 }
 
 /** null until the token's and the governor's events are known. */
-function quorumNow(c: Pick<PhaseContext, "balances" | "quorumPercent">): string | null {
-  const [supply, percent] = [BigInt(supplyIn(c)), c.quorumPercent.get()];
+function currentQuorum(c: Pick<PhaseContext, "balances" | "quorumPercent">): string | null {
+  const [supply, percent] = [BigInt(readSupply(c)), c.quorumPercent.get()];
   return supply === 0n || percent === undefined ? null : String((supply * BigInt(percent)) / 100n);
 }

@@ -8,8 +8,8 @@ import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { z } from "../../framework/service.ts";
 import type { ChainEvent } from "../events/handlers.ts";
-import { isGoingOn, keepQuorums, noVotes, type PhaseContext, standing } from "./phases.ts";
-import { type Books, type Proposal, type Proposed, sides } from "./tables.ts";
+import { isOpen, noVotes, type PhaseContext, snapshotQuorums, withPhase } from "./phases.ts";
+import { type GovernanceTables, type Proposal, type Proposed, sides } from "./tables.ts";
 
 const number = z.coerce.number();
 const text = z.coerce.string();
@@ -31,18 +31,18 @@ const cast = z.object({
   reason: z.string(),
 });
 /** How many characters and calls members store of one proposal, and how many a list shows. */
-const kept = {
+const storedBounds = {
   description: 4_000,
   calls: Number.POSITIVE_INFINITY,
   data: Number.POSITIVE_INFINITY,
 };
-const listed = { description: 500, calls: 10, data: 2_000 };
+const listedBounds = { description: 500, calls: 10, data: 2_000 };
 const reasonLengthMax = 1_000;
 /** For so many proposals, members store all of this. */
 const proposalsMax = 100;
 /** For other open proposals they store this, and the votes, so that no flood hides one. */
 const openMax = 2_000;
-const little = { description: 100, calls: 0, data: 0 };
+const minimalBounds = { description: 100, calls: 0, data: 0 };
 /** The heaviest votes that are stored for one proposal. All votes are counted. */
 const votesMax = 500;
 const weightDigits = 78;
@@ -52,12 +52,12 @@ const extended = z.object({ extendedDeadline: number });
 const expirySet = z.object({ expiry: number });
 const quorumUpdated = z.object({ oldQuorumNumerator: number, newQuorumNumerator: number });
 
-export function onGovernor(c: Books, event: ChainEvent): void {
+export function onGovernor(c: GovernanceTables, event: ChainEvent): void {
   const { name, args, state } = event;
   const isUndone = state === "reverted";
   if (name === "QuorumNumeratorUpdated") {
     const { oldQuorumNumerator, newQuorumNumerator } = quorumUpdated.parse(args);
-    keepQuorums(c);
+    snapshotQuorums(c);
     c.quorumPercent.set(isUndone ? oldQuorumNumerator : newQuorumNumerator);
     return;
   }
@@ -70,12 +70,12 @@ export function onGovernor(c: Books, event: ChainEvent): void {
   // The event is not about a proposal.
   if (typeof id !== "string") return;
   if (name === "ProposalCreated") {
-    if (isUndone) forget(c, id);
-    else keep(c, id, event);
+    if (isUndone) deleteProposal(c, id);
+    else storeProposal(c, id, event);
     return;
   }
   if (name === "VoteCast" || name === "VoteCastWithParams") {
-    vote(c, id, event);
+    applyVote(c, id, event);
     return;
   }
   const known = c.proposals.get(id);
@@ -98,7 +98,10 @@ export const timelockEvents = [
 ];
 
 /** The timelock's events may come before or after the governor's. */
-export function onTimelock({ operations }: Books, { name, args, state }: ChainEvent): void {
+export function onTimelock(
+  { operations }: GovernanceTables,
+  { name, args, state }: ChainEvent,
+): void {
   const { id } = args ?? {};
   if (typeof id !== "string" || (name !== "CallExecuted" && name !== "Cancelled")) return;
   if (state === "reverted") operations.delete(id);
@@ -109,7 +112,7 @@ export function onTimelock({ operations }: Books, { name, args, state }: ChainEv
 export const proposerMark = (proposer: string): string => `#proposer=${proposer.toLowerCase()}`;
 const mark = /#proposer=0x[0-9a-f]{40}$/i;
 
-function keep(c: Books, id: string, { args, contract }: ChainEvent): void {
+function storeProposal(c: GovernanceTables, id: string, { args, contract }: ChainEvent): void {
   const event = created.parse(args);
   const { proposer, targets, values, calldatas } = event;
   const calls = targets.map((to, at) => ({
@@ -117,14 +120,14 @@ function keep(c: Books, id: string, { args, contract }: ChainEvent): void {
     value: values[at] ?? "0",
     data: calldatas[at] ?? "0x",
   }));
-  const hashes = hashesOf(id, event, contract);
+  const hashes = computeHashes(id, event, contract);
   const isCut = hashes.descriptionHash === null;
   const whole = { description: event.description.replace(mark, ""), isCut, calls };
-  c.proposed.set(id, startOf(whole, kept));
+  c.proposed.set(id, truncateProposal(whole, storedBounds));
   c.proposals.set(id, {
     id,
     proposer,
-    ...startOf(whole, listed),
+    ...truncateProposal(whole, listedBounds),
     ...hashes,
     startsAt: event.voteStart,
     endsAt: event.voteEnd,
@@ -137,24 +140,27 @@ function keep(c: Books, id: string, { args, contract }: ChainEvent): void {
   makeRoom(c);
 }
 
-function makeRoom(c: Books): void {
+function makeRoom(c: GovernanceTables): void {
   const all = [...c.proposals.entries()].map(([, one]) => one);
   if (all.length <= proposalsMax) return;
-  const least = leastMissed(c, all);
-  if (all.length > openMax || !isGoingOn(standing(c, least).phase)) {
-    forget(c, least.id);
+  const least = selectProposalToEvict(c, all);
+  if (all.length > openMax || !isOpen(withPhase(c, least).phase)) {
+    deleteProposal(c, least.id);
     return;
   }
   const whole = all.filter(({ id }) => c.proposed.has(id));
   if (whole.length <= proposalsMax) return;
-  const one = leastMissed(c, whole);
+  const one = selectProposalToEvict(c, whole);
   c.proposed.delete(one.id);
-  c.proposals.set(one.id, { ...one, ...startOf(one, little) });
+  c.proposals.set(one.id, { ...one, ...truncateProposal(one, minimalBounds) });
 }
 
-function forget({ proposals, proposed, tallies, votes }: Books, id: string): void {
+function deleteProposal(
+  { proposals, proposed, tallies, votes }: GovernanceTables,
+  id: string,
+): void {
   for (const rows of [proposals, proposed, tallies]) rows.delete(id);
-  for (const [place] of votes.entries(`${id}/`)) votes.delete(place);
+  for (const [key] of votes.entries(`${id}/`)) votes.delete(key);
 }
 
 /**
@@ -162,11 +168,17 @@ function forget({ proposals, proposed, tallies, votes }: Books, id: string): voi
  * of the proposer with the fewest votes now, and among those of the one with the most proposals. One stake can propose
  * under many names, but its votes are only in one place at a time.
  */
-function leastMissed(c: PhaseContext & Pick<Books, "stakes">, all: readonly Proposal[]): Proposal {
+function selectProposalToEvict(
+  c: PhaseContext & Pick<GovernanceTables, "stakes">,
+  all: readonly Proposal[],
+): Proposal {
   const newestFirst = all.toSorted((one, other) => other.startsAt - one.startsAt);
-  const over = newestFirst.filter((one) => !isGoingOn(standing(c, one).phase));
+  const over = newestFirst.filter((one) => !isOpen(withPhase(c, one).phase));
   const byProposer = [...Map.groupBy(newestFirst, ({ proposer }) => proposer)].map(
-    ([proposer, theirs]) => ({ theirs, votes: BigInt(c.stakes.get(proposer)?.votes ?? 0) }),
+    ([proposer, proposals]) => ({
+      theirs: proposals,
+      votes: BigInt(c.stakes.get(proposer)?.votes ?? 0),
+    }),
   );
   const [least] = byProposer.sort(
     (one, other) => Number(one.votes - other.votes) || other.theirs.length - one.theirs.length,
@@ -174,14 +186,14 @@ function leastMissed(c: PhaseContext & Pick<Books, "stakes">, all: readonly Prop
   return over.at(-1) ?? (least?.theirs[0] as Proposal);
 }
 
-type Bounds = typeof kept;
+type Bounds = typeof storedBounds;
 
-function startOf({ description, calls, isCut }: Proposed, most: Bounds): Proposed {
+function truncateProposal({ description, calls, isCut }: Proposed, limit: Bounds): Proposed {
   const start = {
-    description: cut(description, most.description),
+    description: truncate(description, limit.description),
     calls: calls
-      .slice(0, most.calls)
-      .map((one) => ({ ...one, data: one.data.slice(0, most.data) })),
+      .slice(0, limit.calls)
+      .map((one) => ({ ...one, data: one.data.slice(0, limit.data) })),
   };
   return { ...start, isCut: isCut || !isDeepStrictEqual(start, { description, calls }) };
 }
@@ -192,7 +204,7 @@ type ProposalContent = Pick<
 >;
 
 /** A proposal's id is the hash of its content. Both are null if the stored content is incomplete. */
-function hashesOf(id: string, { description, ...content }: ProposalContent, governor: string) {
+function computeHashes(id: string, { description, ...content }: ProposalContent, governor: string) {
   const hash = Hash.keccak256(Hex.fromString(description));
   const calls = [content.targets, content.values.map(BigInt), content.calldatas] as const;
   const encoded = AbiParameters.encode(proposed, [...calls, hash] as never);
@@ -201,29 +213,29 @@ function hashesOf(id: string, { description, ...content }: ProposalContent, gove
   }
   // The salt of `GovernorTimelockControl`, without a predecessor.
   const salt = Hex.fromNumber((BigInt(governor) << 96n) ^ BigInt(hash), { size: 32 });
-  const nothing = Hex.fromNumber(0, { size: 32 });
-  const operation = AbiParameters.encode(scheduled, [...calls, nothing, salt] as never);
+  const zeroHash = Hex.fromNumber(0, { size: 32 });
+  const operation = AbiParameters.encode(scheduled, [...calls, zeroHash, salt] as never);
   return { descriptionHash: hash, operation: Hash.keccak256(operation) };
 }
 
 /** Without half a character at its end, which could not be stored. */
-const cut = (text: string, most: number) => text.slice(0, most).toWellFormed();
+const truncate = (text: string, limit: number) => text.slice(0, limit).toWellFormed();
 
-function vote(c: Books, id: string, { args, state }: ChainEvent): void {
+function applyVote(c: GovernanceTables, id: string, { args, state }: ChainEvent): void {
   const { voter, support, weight, reason } = cast.parse(args);
   if (weight === 0n) return;
   const tally = c.tallies.get(id);
   if (tally === undefined) return;
   const side = sides[support] ?? "abstain";
-  const place = `${id}/${String(weight).padStart(weightDigits, "0")}/${voter}`;
+  const key = `${id}/${String(weight).padStart(weightDigits, "0")}/${voter}`;
   const [sign, voters] = state === "reverted" ? [-1n, tally.voters - 1] : [1n, tally.voters + 1];
   c.tallies.set(id, { ...tally, voters, [side]: String(BigInt(tally[side]) + sign * weight) });
   if (state === "reverted") {
-    c.votes.delete(place);
+    c.votes.delete(key);
     return;
   }
-  c.votes.set(place, { side, weight: String(weight), reason: cut(reason, reasonLengthMax) });
+  c.votes.set(key, { side, weight: String(weight), reason: truncate(reason, reasonLengthMax) });
   if (voters <= votesMax) return;
-  const [[lightest] = [place]] = c.votes.entries(`${id}/`);
+  const [[lightest] = [key]] = c.votes.entries(`${id}/`);
   c.votes.delete(lightest);
 }

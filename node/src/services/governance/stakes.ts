@@ -5,13 +5,19 @@
 import { z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import type { ChainEvent } from "../events/handlers.ts";
-import { type Books, type Sharing, type Stake, type StakeTotals, sharing } from "./tables.ts";
+import {
+  type GovernanceTables,
+  type Sharing,
+  type Stake,
+  type StakeTotals,
+  sharing,
+} from "./tables.ts";
 
-export const nobody = `0x${"0".repeat(40)}`;
+export const zeroAddress = `0x${"0".repeat(40)}`;
 /** Rewards are counted in this fraction of a wei. */
-const parts = 10n ** 36n;
-const none: Stake = { staked: "0", cooling: "0", votes: "0", claimed: "0", notEarned: "0" };
-const nothing: StakeTotals = {
+const rewardPrecision = 10n ** 36n;
+const emptyStake: Stake = { staked: "0", cooling: "0", votes: "0", claimed: "0", notEarned: "0" };
+const emptyTotals: StakeTotals = {
   staked: "0",
   cooling: "0",
   slashed: "0",
@@ -28,7 +34,7 @@ const paidIn = z.object({ amount });
 const changed = sharing.extend({ earnedPerUnit: amount });
 const counted = z.object({ delegate: z.string(), previousVotes: amount, newVotes: amount });
 
-export function onToken({ balances }: Books, { name, args, state }: ChainEvent): void {
+export function onToken({ balances }: GovernanceTables, { name, args, state }: ChainEvent): void {
   if (name !== "Transfer") return;
   const { from, to, value } = transfer.parse(args);
   const signed = state === "reverted" ? -value : value;
@@ -43,32 +49,32 @@ export function onToken({ balances }: Books, { name, args, state }: ChainEvent):
   }
 }
 
-export function supplyIn({ balances }: { readonly balances: Rows<string> }): string {
-  return sum("0", -BigInt(balances.get(nobody) ?? 0));
+export function readSupply({ balances }: { readonly balances: Rows<string> }): string {
+  return sum("0", -BigInt(balances.get(zeroAddress) ?? 0));
 }
 
-export function onStaking(c: Books, event: ChainEvent): void {
+export function onStaking(c: GovernanceTables, event: ChainEvent): void {
   const { name, args, state } = event;
   const sign = state === "reverted" ? -1n : 1n;
   if (name === "Staked") {
     const { account, amount } = moved.parse(args);
-    move(c, account, { staked: sign * amount });
+    adjustStake(c, account, { staked: sign * amount });
   } else if (name === "Unstaked") {
     const { account, amount } = moved.parse(args);
-    move(c, account, { staked: -sign * amount, cooling: sign * amount });
+    adjustStake(c, account, { staked: -sign * amount, cooling: sign * amount });
   } else if (name === "Withdrawn") {
     const { account, amount } = moved.parse(args);
-    move(c, account, { cooling: -sign * amount });
+    adjustStake(c, account, { cooling: -sign * amount });
   } else if (name === "Slashed") {
     const { account, staked, cooling } = slashed.parse(args);
-    move(c, account, { staked: -sign * staked, cooling: -sign * cooling });
+    adjustStake(c, account, { staked: -sign * staked, cooling: -sign * cooling });
     addToTotals(c, { slashed: sign * (staked + cooling) });
   } else if (name === "RewardsPaidIn") {
     const { amount } = paidIn.parse(args);
     addToTotals(c, { paidIn: sign * amount });
     // Contracts of earlier releases share it at once.
     if (c.sharing.get() === undefined) {
-      earn(c, (sign * amount * parts) / BigInt(totalsIn(c).staked));
+      earn(c, (sign * amount * rewardPrecision) / BigInt(readStakeTotals(c).staked));
     }
   } else if (name === "SharingChanged") {
     const { earnedPerUnit, ...rest } = changed.parse(args);
@@ -76,31 +82,31 @@ export function onStaking(c: Books, event: ChainEvent): void {
     earn(c, sign * earnedPerUnit);
   } else if (name === "RewardClaimed") {
     const { account, amount } = moved.parse(args);
-    const held = c.stakes.get(account) ?? none;
-    c.stakes.set(account, { ...held, claimed: sum(held.claimed, sign * amount) });
+    const stake = c.stakes.get(account) ?? emptyStake;
+    c.stakes.set(account, { ...stake, claimed: sum(stake.claimed, sign * amount) });
     addToTotals(c, { claimed: sign * amount });
   } else if (name === "DelegateVotesChanged") {
     const { delegate, previousVotes, newVotes } = counted.parse(args);
     const votes = String(state === "reverted" ? previousVotes : newVotes);
-    c.stakes.set(delegate, { ...(c.stakes.get(delegate) ?? none), votes });
+    c.stakes.set(delegate, { ...(c.stakes.get(delegate) ?? emptyStake), votes });
   }
 }
 
 const notShared: Sharing = { perSecond: "0", since: 0, time: 0 };
 
 /** As the chain has it once all that it reverted is undone. */
-function sharingBefore({ chainEvents }: Books, { source, nth }: ChainEvent): Sharing {
+function sharingBefore({ chainEvents }: GovernanceTables, { source, nth }: ChainEvent): Sharing {
   for (const [, event] of chainEvents.entries(`${source}/`)) {
-    const isIt = event.name === "SharingChanged" && event.state === "confirmed";
-    if (isIt && event.nth < nth) return sharing.parse(event.args);
+    const isSharingChange = event.name === "SharingChanged" && event.state === "confirmed";
+    if (isSharingChange && event.nth < nth) return sharing.parse(event.args);
   }
   return notShared;
 }
 
 /** @param perUnit what each unit has earned since the last time */
-function earn(c: Books, perUnit: bigint): void {
+function earn(c: GovernanceTables, perUnit: bigint): void {
   addToTotals(c, { earnedPerUnit: perUnit });
-  const today = dayOf(c.now);
+  const today = toDayKey(c.now);
   c.earnedByDay.set(today, sum(c.earnedByDay.get(today), perUnit));
   for (const [day] of c.earnedByDay.entries()) if (isPast(day, c.now)) c.earnedByDay.delete(day);
 }
@@ -112,13 +118,13 @@ type Earning = Staking & {
   readonly now: number;
 };
 
-export function totalsIn({ stakeTotals }: Staking): StakeTotals {
-  return stakeTotals.get() ?? nothing;
+export function readStakeTotals({ stakeTotals }: Staking): StakeTotals {
+  return stakeTotals.get() ?? emptyTotals;
 }
 
 /** The total reward of a unit that was staked from the beginning, as the contract reckons it now. */
 export function earnedNow(c: Earning): string {
-  const { earnedPerUnit, staked } = totalsIn(c);
+  const { earnedPerUnit, staked } = readStakeTotals(c);
   const { perSecond, since, time } = c.sharing.get() ?? notShared;
   if (staked === "0") return earnedPerUnit;
   const passed = Math.min(time, Math.max(0, Math.floor(secondsNow(c)) - since));
@@ -132,15 +138,15 @@ export function secondsNow({ chainTime, now }: Pick<Earning, "chainTime" | "now"
 
 const dayMs = 86_400_000;
 const daysKept = 30;
-const dayOf = (now: number) => String(Math.floor(now / dayMs));
-const isPast = (day: string, now: number) => Number(day) <= Number(dayOf(now)) - daysKept;
+const toDayKey = (now: number) => String(Math.floor(now / dayMs));
+const isPast = (day: string, now: number) => Number(day) <= Number(toDayKey(now)) - daysKept;
 
 type Earned = Earning & { readonly earnedByDay: Rows<string> };
 
 /** The reward of one unit in the last 30 days, including today, in the unit of `earnedPerUnit`. */
-export function earnedLately(c: Earned): string {
+export function earnedInLast30Days(c: Earned): string {
   const days = [...c.earnedByDay.entries()].filter(([day]) => !isPast(day, c.now));
-  const sinceChange = BigInt(earnedNow(c)) - BigInt(totalsIn(c).earnedPerUnit);
+  const sinceChange = BigInt(earnedNow(c)) - BigInt(readStakeTotals(c).earnedPerUnit);
   return days.reduce((all, [, earned]) => sum(all, BigInt(earned)), String(sinceChange));
 }
 
@@ -148,29 +154,32 @@ export function earnedLately(c: Earned): string {
 export const perToken = (perUnit: string): string => String(BigInt(perUnit) / 10n ** 18n);
 
 /** Adds `claimable`: the reward in wei that can be paid now. */
-export function stakeOf(c: Earning, stake: Stake = none) {
+export function toStakeView(c: Earning, stake: Stake = emptyStake) {
   const { notEarned, ...rest } = stake;
   const earned = BigInt(rest.staked) * BigInt(earnedNow(c)) - BigInt(notEarned);
-  return { ...rest, claimable: String(earned / parts - BigInt(rest.claimed)) };
+  return { ...rest, claimable: String(earned / rewardPrecision - BigInt(rest.claimed)) };
 }
 
-function move(
-  c: Books,
+function adjustStake(
+  c: GovernanceTables,
   account: string,
   { staked = 0n, cooling = 0n }: { readonly staked?: bigint; readonly cooling?: bigint },
 ): void {
-  const held = c.stakes.get(account) ?? none;
+  const stake = c.stakes.get(account) ?? emptyStake;
   c.stakes.set(account, {
-    ...held,
-    staked: sum(held.staked, staked),
-    cooling: sum(held.cooling, cooling),
-    notEarned: sum(held.notEarned, staked * BigInt(totalsIn(c).earnedPerUnit)),
+    ...stake,
+    staked: sum(stake.staked, staked),
+    cooling: sum(stake.cooling, cooling),
+    notEarned: sum(stake.notEarned, staked * BigInt(readStakeTotals(c).earnedPerUnit)),
   });
   addToTotals(c, { staked, cooling });
 }
 
-function addToTotals(c: Books, changes: { readonly [Name in keyof StakeTotals]?: bigint }): void {
-  const before = totalsIn(c);
+function addToTotals(
+  c: GovernanceTables,
+  changes: { readonly [Name in keyof StakeTotals]?: bigint },
+): void {
+  const before = readStakeTotals(c);
   const after = Object.entries(changes).map(([name, change]) => {
     return [name, sum(before[name as keyof StakeTotals], change)];
   });

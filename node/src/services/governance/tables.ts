@@ -100,7 +100,7 @@ export const parameterChanges = table(z.object({ name: z.string(), value: z.int(
   ...guarded,
 });
 
-export const books = {
+export const governanceTables = {
   ...onChain,
   parameterChanges,
   /** The one parameter that the protocol itself uses; unset until a vote sets it. */
@@ -129,4 +129,4 @@ export const books = {
   /** Keyed by proposal, weight and voter, `…/…/0x…`, so that the lightest comes first. */
   votes: table(vote, guarded),
 };
-export type Books = Omit<TimerContext<typeof books, unknown>, "input">;
+export type GovernanceTables = Omit<TimerContext<typeof governanceTables, unknown>, "input">;

@@ -1,6 +1,5 @@
 /**
- * Prepares the transactions with which a wallet stakes, votes and proposes. No member acts for another account: the
- * answer is the transactions in their order, in the format of `eth_sendTransaction`. These queries change nothing, and
+ * Prepares the transactions with which a wallet stakes, votes and proposes. No member acts for another account: the response lists the transactions in their order, in the format of `eth_sendTransaction`. These queries change nothing, and
  * leave no log entry.
  */
 import * as AbiFunction from "ox/AbiFunction";
@@ -8,9 +7,9 @@ import { type Chain, type QueryContext, type Service, z } from "../../framework/
 import type { ChainEvent } from "../events/handlers.ts";
 import { address } from "../signed.ts";
 import { ballotToSign } from "./ballot.ts";
-import { type Phase, type PhaseContext, standing } from "./phases.ts";
+import { type Phase, type PhaseContext, withPhase } from "./phases.ts";
 import { proposerMark } from "./proposals.ts";
-import { type books, type Proposal, sides } from "./tables.ts";
+import { type governanceTables, type Proposal, sides } from "./tables.ts";
 
 type Hex = `0x${string}`;
 
@@ -34,15 +33,15 @@ const steps = {
 
 /** The largest number of 256 bits. Proposals' ids are hashes, and many have as many digits. */
 const largest = String(2n ** 256n - 1n);
-export const whole = z
+export const uint256 = z
   .string()
   .regex(/^\d{1,78}$/, "expected a whole number, as text")
   .refine((text) => text.padStart(largest.length, "0") <= largest, "expected at most 256 bits");
-const amount = z.strictObject({ amount: whole });
-const nothing = z.strictObject({});
+const amount = z.strictObject({ amount: uint256 });
+const emptyBody = z.strictObject({});
 const call = z.strictObject({
   to: address,
-  value: whole.default("0"),
+  value: uint256.default("0"),
   data: z
     .string()
     .regex(/^0x([0-9a-fA-F]{2})*$/, "expected 0x and hex digits")
@@ -60,7 +59,7 @@ const calls = z
     `expected at most ${callBytesMax} bytes of data in all`,
   );
 
-const one = z.strictObject({ proposal: whole });
+const proposalBody = z.strictObject({ proposal: uint256 });
 
 /** Open, because anyone may see what they could sign. */
 const open = true;
@@ -68,33 +67,40 @@ const open = true;
 const unsigned = "{chainId, toSign}: transactions for your own wallet, to";
 const late = "409 proposal.phase if it is past that step";
 
-export function withCallsToSign<Calls>(base: Service<typeof books, Calls>) {
+export function withCallsToSign<Calls>(base: Service<typeof governanceTables, Calls>) {
   return withVotes(withStakes(withSteps(base)));
 }
 
-function withSteps<Calls>(base: Service<typeof books, Calls>) {
+function withSteps<Calls>(base: Service<typeof governanceTables, Calls>) {
   return base
     .query(
       "POST /api/v1/governance/queue",
-      { open, about: `${unsigned} queue a proposal that succeeded; ${late}`, body: one },
-      (c) => carry(c, "queue"),
+      { open, about: `${unsigned} queue a proposal that succeeded; ${late}`, body: proposalBody },
+      (c) => prepareStep(c, "queue"),
     )
     .query(
       "POST /api/v1/governance/execute",
-      { open, about: `${unsigned} execute a proposal after its delay; ${late}`, body: one },
-      (c) => carry(c, "execute"),
+      {
+        open,
+        about: `${unsigned} execute a proposal after its delay; ${late}`,
+        body: proposalBody,
+      },
+      (c) => prepareStep(c, "execute"),
     );
 }
 
-function withStakes<Calls>(base: Service<typeof books, Calls>) {
+function withStakes<Calls>(base: Service<typeof governanceTables, Calls>) {
   return base
     .query(
       "POST /api/v1/governance/stake",
       { open, about: `${unsigned} stake an amount, in the token's smallest unit`, body: amount },
       (c) => {
-        const [value, staking] = [BigInt(c.body.amount), contractOf(c, "staking")];
+        const [value, staking] = [BigInt(c.body.amount), findContractAddress(c, "staking")];
         return toSign(c, [
-          [contractOf(c, "clustertoken"), AbiFunction.encodeData(approve, [staking, value])],
+          [
+            findContractAddress(c, "clustertoken"),
+            AbiFunction.encodeData(approve, [staking, value]),
+          ],
           [staking, AbiFunction.encodeData(stake, [value])],
         ]);
       },
@@ -104,13 +110,13 @@ function withStakes<Calls>(base: Service<typeof books, Calls>) {
       { open, about: `${unsigned} begin a stake's cooldown`, body: amount },
       (c) => {
         const data = AbiFunction.encodeData(unstake, [BigInt(c.body.amount)]);
-        return toSign(c, [[contractOf(c, "staking"), data]]);
+        return toSign(c, [[findContractAddress(c, "staking"), data]]);
       },
     )
     .query(
       "POST /api/v1/governance/withdraw",
-      { open, about: `${unsigned} withdraw a stake after its cooldown`, body: nothing },
-      (c) => toSign(c, [[contractOf(c, "staking"), AbiFunction.encodeData(withdraw)]]),
+      { open, about: `${unsigned} withdraw a stake after its cooldown`, body: emptyBody },
+      (c) => toSign(c, [[findContractAddress(c, "staking"), AbiFunction.encodeData(withdraw)]]),
     )
     .query(
       "POST /api/v1/governance/claim",
@@ -121,12 +127,12 @@ function withStakes<Calls>(base: Service<typeof books, Calls>) {
       },
       (c) => {
         const data = AbiFunction.encodeData(claim, [c.body.account as Hex]);
-        return toSign(c, [[contractOf(c, "staking"), data]]);
+        return toSign(c, [[findContractAddress(c, "staking"), data]]);
       },
     );
 }
 
-function withVotes<Calls>(base: Service<typeof books, Calls>) {
+function withVotes<Calls>(base: Service<typeof governanceTables, Calls>) {
   return base
     .query(
       "POST /api/v1/governance/vote",
@@ -135,12 +141,12 @@ function withVotes<Calls>(base: Service<typeof books, Calls>) {
         about: `${unsigned} vote; ${late}. With voter and nonce (the governor's nonces(voter)) also typedData: once signed, anybody can submit it by castVoteBySig`,
         body: z
           .strictObject({
-            proposal: whole,
+            proposal: uint256,
             side: z.enum(sides),
             reason: z.string().max(1_000).default(""),
             /** The governor's `nonces(voter)`. */
             voter: address.optional(),
-            nonce: whole.optional(),
+            nonce: uint256.optional(),
           })
           .refine(
             ({ voter, nonce }) => (voter === undefined) === (nonce === undefined),
@@ -153,14 +159,14 @@ function withVotes<Calls>(base: Service<typeof books, Calls>) {
       },
       (c) => {
         const { proposal, side, reason, voter, nonce } = c.body;
-        const governor = contractOf(c, "governor");
-        requireInTime(c, "vote");
+        const governor = findContractAddress(c, "governor");
+        requireAllowedPhase(c, "vote");
         const args = [BigInt(proposal), sides.indexOf(side), reason] as const;
-        const answer = toSign(c, [[governor, AbiFunction.encodeData(vote, args)]]);
-        if (voter === undefined || nonce === undefined) return answer;
-        const { chainId } = answer;
+        const response = toSign(c, [[governor, AbiFunction.encodeData(vote, args)]]);
+        if (voter === undefined || nonce === undefined) return response;
+        const { chainId } = response;
         const typedData = ballotToSign({ chainId, governor }, { proposal, side, voter, nonce });
-        return { ...answer, typedData };
+        return { ...response, typedData };
       },
     )
     .query(
@@ -183,45 +189,46 @@ function withVotes<Calls>(base: Service<typeof books, Calls>) {
           calls.map(({ data }) => data as Hex),
           description + proposerMark(proposer),
         ]);
-        return toSign(c, [[contractOf(c, "governor"), data]]);
+        return toSign(c, [[findContractAddress(c, "governor"), data]]);
       },
     );
 }
 
-type About = SignContext &
+type ProposalContext = SignContext &
   PhaseContext &
-  Pick<QueryContext<typeof books, unknown, unknown>, "proposals"> & {
-    readonly body: z.output<typeof one>;
+  Pick<QueryContext<typeof governanceTables, unknown, unknown>, "proposals"> & {
+    readonly body: z.output<typeof proposalBody>;
   };
-type Carrying = About & Pick<QueryContext<typeof books, unknown, unknown>, "proposed">;
+type StepContext = ProposalContext &
+  Pick<QueryContext<typeof governanceTables, unknown, unknown>, "proposed">;
 
 /**
  * The phases in which a step can be signed; in the last one it can succeed. The chain's time may be ahead of what
  * members know, and a wallet may sign early.
  */
-const inTime = {
+const allowedPhases = {
   vote: ["pending", "active"],
   queue: ["pending", "active", "succeeded"],
   execute: ["pending", "active", "succeeded", "queued"],
 } as const satisfies Record<string, readonly Phase[]>;
 
 /** A transaction that can only fail would still cost its sender. */
-function requireInTime(c: About, step: keyof typeof inTime): Proposal {
+function requireAllowedPhase(c: ProposalContext, step: keyof typeof allowedPhases): Proposal {
   const id = c.body.proposal;
   const proposal = c.proposals.get(id);
   if (proposal === undefined) return c.refuse(404, "proposal.unknown", unknownProposal(id));
-  const { phase } = standing(c, proposal);
-  const phases: readonly Phase[] = inTime[step];
+  const { phase } = withPhase(c, proposal);
+  const phases: readonly Phase[] = allowedPhases[step];
   if (phases.includes(phase)) return proposal;
   const detail = `the proposal is ${phase}: expected one that is ${phases.at(-1)}`;
   return c.refuse(409, "proposal.phase", { id, phase, detail });
 }
 
 /** The governor stores only a proposal's hash, and needs the whole content again. */
-function carry(c: Carrying, step: "queue" | "execute") {
-  const governor = contractOf(c, "governor");
+function prepareStep(c: StepContext, step: "queue" | "execute") {
+  const governor = findContractAddress(c, "governor");
   const id = c.body.proposal;
-  const { descriptionHash } = requireInTime(c, step);
+  const { descriptionHash } = requireAllowedPhase(c, step);
   const all = c.proposed.get(id);
   if (descriptionHash === null || all === undefined) {
     const detail = "the members know only a part of it: expected the governor to be called by hand";
@@ -248,7 +255,7 @@ type SignContext = {
 };
 
 /** The contract's address, from its stored events. */
-function contractOf(c: SignContext, source: string): Hex {
+function findContractAddress(c: SignContext, source: string): Hex {
   for (const [, { contract }] of c.chainEvents.entries(`${source}/`)) return contract as Hex;
   const detail = `the cluster follows no contract named ${source}: \`npx dstack-cluster governance\` has it follow them`;
   return c.refuse(409, "governance.none", { detail });

@@ -18,15 +18,15 @@ export const amounts = {
   /** The first tokens that jobs used. Later ones, however many, cannot hide them. */
   shownTokens: value(z.array(z.string()).max(shownMax), kept("shownTokens")),
 };
-type Kept = typeof amounts;
+type AmountTables = typeof amounts;
 
-export function addUp(
-  { amounts, shownTokens }: Pick<TimerContext<Kept, unknown>, keyof Kept>,
-  happening: Happening,
+export function updateAmounts(
+  { amounts, shownTokens }: Pick<TimerContext<AmountTables, unknown>, keyof AmountTables>,
+  entry: Happening,
   job: Job,
 ): void {
-  const moved = movedBy(happening, job);
-  if (job.reward === "0" || moved === null) return;
+  const transfer = findTransfer(entry, job);
+  if (job.reward === "0" || transfer === null) return;
   const token = job.token ?? coin;
   const before = amounts.get(token);
   const shown = shownTokens.get() ?? [coin];
@@ -36,20 +36,20 @@ export function addUp(
   const add = (to: keyof Row, amount: bigint) => {
     after[to] = String(BigInt(after[to]) + amount);
   };
-  if (moved.from !== null) add(moved.from, -BigInt(job.reward));
-  const returned = job.isHalved && moved.to === "refunded" ? BigInt(job.reward) / 2n : null;
+  if (transfer.from !== null) add(transfer.from, -BigInt(job.reward));
+  const returned = job.isHalved && transfer.to === "refunded" ? BigInt(job.reward) / 2n : null;
   if (returned !== null) {
     add("refunded", returned);
     add("paid", BigInt(job.reward) - returned);
-  } else if (moved.to !== null) {
-    add(moved.to, BigInt(job.reward));
+  } else if (transfer.to !== null) {
+    add(transfer.to, BigInt(job.reward));
   }
   amounts.set(token, after);
 }
 
-type Moved = { readonly from: "escrowed" | null; readonly to: keyof Row | null };
+type Transfer = { readonly from: "escrowed" | null; readonly to: keyof Row | null };
 
-function movedBy({ event, to }: Happening, { chain }: Job): Moved | null {
+function findTransfer({ event, to }: Happening, { chain }: Job): Transfer | null {
   if (event === "funded") return { from: null, to: "escrowed" };
   if (!isFinal({ status: to })) return null;
   // After a revert, the contract never had the money.
@@ -58,8 +58,10 @@ function movedBy({ event, to }: Happening, { chain }: Job): Moved | null {
 }
 
 /** The sums by outcome and token: for the chain's own coin, and the first other tokens. */
-export function amountsOf(c: Pick<QueryContext<Kept, unknown, unknown>, keyof Kept> & Jobs) {
-  const missing = takenBack(c);
+export function readAmounts(
+  c: Pick<QueryContext<AmountTables, unknown, unknown>, keyof AmountTables> & Jobs,
+) {
+  const missing = sumRevertedFunding(c);
   const rows = (c.shownTokens.get() ?? [coin]).flatMap((token) => {
     const sums = c.amounts.get(token);
     if (sums === undefined) return [];
@@ -74,10 +76,10 @@ export function amountsOf(c: Pick<QueryContext<Kept, unknown, unknown>, keyof Ke
 type Jobs = { readonly jobs: Rows<Job>; readonly lookup: Rows<string> };
 
 /**
- * By token: the rewards of undecided jobs whose funding the chain took back. The stored sums include them until the
+ * By token: the rewards of undecided jobs whose funding the chain reverted. The stored sums include them until the
  * job ends, as members of earlier releases expect.
  */
-function takenBack({ jobs, lookup }: Jobs): ReadonlyMap<string, bigint> {
+function sumRevertedFunding({ jobs, lookup }: Jobs): ReadonlyMap<string, bigint> {
   const sums = new Map<string, bigint>();
   for (const [, id] of lookup.entries("takenBack/")) {
     const job = jobs.get(id);

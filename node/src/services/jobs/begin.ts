@@ -1,12 +1,12 @@
-/** How jobs begin: described by a creator who pays nothing, or funded on the chain and described afterwards. */
+/** Creates jobs: described by a creator who pays nothing, or funded on the chain and described afterwards. */
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { z } from "../../framework/service.ts";
 import type { ChainEvent } from "../events/handlers.ts";
 import { address } from "../signed.ts";
 import { sortedJson, unsigned } from "../typedCall.ts";
-import { type Books, happen, keep, write } from "./books.ts";
-import { chainNowOf, findJob, type JobCall, refuseState } from "./findJob.ts";
+import { applyEvent, type JobTables, saveJob, writeWithHistory } from "./books.ts";
+import { findJob, type JobCall, refuseState, requireChainTime } from "./findJob.ts";
 import { isFinal } from "./lifecycle.ts";
 import { deleteLog } from "./log.ts";
 import { planSoon } from "./planning.ts";
@@ -15,8 +15,12 @@ import type { Job, Order } from "./schema.ts";
 import { noTotals } from "./totals.ts";
 import { postponementOf } from "./views.ts";
 
-export function create(c: Books & Pick<JobCall, "refuse">, by: string, description: Order): Job {
-  const chainNow = chainNowOf(c);
+export function createJob(
+  c: JobTables & Pick<JobCall, "refuse">,
+  by: string,
+  description: Order,
+): Job {
+  const chainNow = requireChainTime(c);
   if (description.deadline <= chainNow) {
     const detail = `expected a deadline after ${chainNow}, which is now, got ${description.deadline}`;
     c.refuse(400, "job.tooLate", { detail, now: chainNow });
@@ -24,12 +28,12 @@ export function create(c: Books & Pick<JobCall, "refuse">, by: string, descripti
   const number = nextNumber(c);
   const { deadline, reviewSeconds, provider } = description;
   const terms = { deadline, reviewSeconds, provider, reward: "0", token: null, chain: null };
-  const job = { ...blank(c, `j${number}`, number), ...terms, creator: by, endsAt: deadline };
-  return write(c, null, takeOrder(c, job, description), { event: "created", by });
+  const job = { ...newJob(c, `j${number}`, number), ...terms, creator: by, endsAt: deadline };
+  return writeWithHistory(c, null, takeOrder(c, job, description), { event: "created", by });
 }
 
 /** Anyone may submit the description, because its hash is on the chain. @param sent as it came, without defaults */
-export function describe(c: Books & JobCall, sent: unknown, description: Order): Job {
+export function describeJob(c: JobTables & JobCall, sent: unknown, description: Order): Job {
   const job = findJob(c);
   const expected = job.chain?.descriptionHash;
   const hash = Hash.keccak256(Hex.fromString(sortedJson(unsigned(sent))));
@@ -39,23 +43,23 @@ export function describe(c: Books & JobCall, sent: unknown, description: Order):
   }
   if (job.kind !== null || postponementOf(c, job)?.description) return job;
   if (job.status !== "open") return refuseState(c, job);
-  return write(c, job, takeOrder(c, job, description), { event: "described", by: null });
+  return writeWithHistory(c, job, takeOrder(c, job, description), { event: "described", by: null });
 }
 
-const nobody = `0x${"0".repeat(40)}`;
-const someone = address.transform((given) => (given === nobody ? null : given));
+const zeroAddress = `0x${"0".repeat(40)}`;
+const optionalAddress = address.transform((value) => (value === zeroAddress ? null : value));
 const numbered = z.object({ id: z.string() });
 const funded = numbered.extend({
   /** The contract looks up the outcome by this hash. */
   funding: z.string().regex(/^0x[0-9a-f]{64}$/),
   creator: address,
   spec: z.object({
-    token: someone,
+    token: optionalAddress,
     reward: z.string(),
     deadline: z.coerce.number(),
     reviewSeconds: z.coerce.number(),
     minReputation: z.coerce.number(),
-    provider: someone,
+    provider: optionalAddress,
     descriptionHash: z.string().regex(/^0x[0-9a-f]{64}$/),
     inputCid: z.string(),
   }),
@@ -73,7 +77,7 @@ const readers = {
  * Handles the events of the contract that holds the money. An invalid event is skipped, because retrying it would hold
  * up all later ones for good.
  */
-export function onJobBook(c: Books, event: ChainEvent): void {
+export function onJobBook(c: JobTables, event: ChainEvent): void {
   const { name, state, args } = event;
   if (!Object.hasOwn(readers, name)) return;
   const read = readers[name as keyof typeof readers].safeParse(args);
@@ -89,44 +93,44 @@ export function onJobBook(c: Books, event: ChainEvent): void {
   if (known === undefined) return;
   if (name === "JobCancellationRequested") {
     // It has no effect if a worker has earned the reward by then.
-    if (state === "confirmed") happen(c, known, { kind: "cancelled" }, known.creator);
+    if (state === "confirmed") applyEvent(c, known, { kind: "cancelled" }, known.creator);
   } else if (known.chain !== null) {
     const closedIn = state === "confirmed" ? event.transaction : null;
-    keep(c, known, { ...known, chain: { ...known.chain, closedIn } });
+    saveJob(c, known, { ...known, chain: { ...known.chain, closedIn } });
   }
 }
 
 /** If the chain reverts a funding and includes it again, the job continues. Another funding is another job. */
-function onFunded(c: Books, event: ChainEvent, args: z.output<typeof funded>): void {
+function onFunded(c: JobTables, event: ChainEvent, args: z.output<typeof funded>): void {
   const { contract: book, state } = event;
   const id = `c${args.id}`;
   const { creator, funding, spec } = args;
   const known = c.jobs.get(id);
   if (known?.chain?.book === book && known.chain.funding === funding) {
-    // If the contract is read again from its start, its payment is told again as well.
+    // If the contract is read again from its start, its payment is reported again as well.
     const chain = { ...known.chain, isTakenBack: state === "reverted", closedIn: null };
-    keep(c, known, { ...known, chain });
+    saveJob(c, known, { ...known, chain });
     planSoon(c);
     return;
   }
   // A contract gives an id once: the chain has reverted the job that had it. Another contract counts from 1 again.
   const isOther = known !== undefined && known.chain !== null && known.chain.book !== book;
   if (state === "reverted" || (isOther && !isFinal(known))) return;
-  const before = known && (happen(c, known, { kind: "reverted" }, null) ?? known);
+  const before = known && (applyEvent(c, known, { kind: "reverted" }, null) ?? known);
   for (const table of [c.descriptions, c.outputs, c.resultNames]) table.delete(id);
   deleteLog(c, id);
   const { descriptionHash, inputCid, ...terms } = spec;
   const number = before?.number ?? nextNumber(c);
   const onChain = { book, id: args.id, descriptionHash, inputCid, funding };
   const chain = { ...onChain, isTakenBack: false, closedIn: null };
-  const job = { ...blank(c, id, number), ...terms, creator, chain, endsAt: spec.deadline };
+  const job = { ...newJob(c, id, number), ...terms, creator, chain, endsAt: spec.deadline };
   const events = before?.events ?? 0;
-  write(c, before ?? null, { ...job, events }, { event: "funded", by: creator });
+  writeWithHistory(c, before ?? null, { ...job, events }, { event: "funded", by: creator });
 }
 
-const nextNumber = ({ totals }: Books): number => (totals.get() ?? noTotals).jobs + 1;
+const nextNumber = ({ totals }: JobTables): number => (totals.get() ?? noTotals).jobs + 1;
 
-function blank({ now }: Books, id: string, number: number) {
+function newJob({ now }: JobTables, id: string, number: number) {
   return {
     id,
     number,

@@ -33,9 +33,9 @@ const nightHour = "3";
 const cronOptions: CronOptions = { mode: "5-part", sloppyRanges: true, utcOffset: 0 };
 
 /** @returns null if the text is not understood */
-export function calendarOf(text: string): Calendar | null {
+export function parseCalendar(text: string): Calendar | null {
   const words = text.trim().toLowerCase().replaceAll(/\s+/g, " ");
-  const line = cronOf(words.replace(/^every /, "")) ?? words;
+  const line = wordsToCron(words.replace(/^every /, "")) ?? words;
   // With `+` both kinds of day must fit, and croner may search thousands of years for such a day.
   if (line.includes("+")) return null;
   // Loaded at the first schedule. Commands cannot wait for an import.
@@ -48,7 +48,7 @@ export function calendarOf(text: string): Calendar | null {
   }
 }
 
-function cronOf(words: string): string | null {
+function wordsToCron(words: string): string | null {
   const [, count = "1", unit] = /^(?:(\d+) )?(minute|hour)s?$/.exec(words) ?? [];
   // Other counts would give a shorter pause at the end of each hour or day.
   if (unit === "minute") return 60 % Number(count) === 0 ? `*/${count} * * * *` : null;
@@ -67,8 +67,8 @@ function cronOf(words: string): string | null {
  * @param timeZone such as Europe/Berlin
  * @returns the first time after `afterMs`; null if there is none, as on the 30th of February
  */
-export function nextAfter(calendar: Calendar, timeZone: string, afterMs: number): number | null {
-  const offsetAt = offsetsOf(timeZone);
+export function nextDueTime(calendar: Calendar, timeZone: string, afterMs: number): number | null {
+  const offsetAt = createOffsetLookup(timeZone);
   const offsetMs = offsetAt(afterMs);
   const wallNow = afterMs + offsetMs;
   for (let wall = wallNow; ; ) {
@@ -76,19 +76,19 @@ export function nextAfter(calendar: Calendar, timeZone: string, afterMs: number)
     if (next === null) return null;
     wall = next.getTime();
     const isSoon = calendar.isHourly && wall - wallNow <= hourMs;
-    const dueMs = isSoon ? wall - offsetMs : instantOf(wall, offsetAt);
+    const dueMs = isSoon ? wall - offsetMs : wallTimeToInstant(wall, offsetAt);
     if (dueMs > afterMs) return dueMs;
   }
 }
 
 /** The first moment at which the wall shows this time; if it never does, the moment at which it would have. */
-function instantOf(wall: number, offsetAt: (ms: number) => number): number {
+function wallTimeToInstant(wall: number, offsetAt: (ms: number) => number): number {
   const [early, late] = [wall - offsetAt(wall - dayMs), wall - offsetAt(wall + dayMs)];
   return [early, late].find((ms) => ms + offsetAt(ms) === wall) ?? early;
 }
 
 /** @returns how far the zone's clocks are ahead of UTC at a time @throws RangeError for an unknown zone */
-function offsetsOf(timeZone: string): (ms: number) => number {
+function createOffsetLookup(timeZone: string): (ms: number) => number {
   // Intl loads some MB of data at its first use.
   if (timeZone === "UTC") return () => 0;
   const format = new Intl.DateTimeFormat("en-US", { timeZone, timeZoneName: "longOffset" });
@@ -100,7 +100,7 @@ function offsetsOf(timeZone: string): (ms: number) => number {
 
 export function isTimeZone(name: string): boolean {
   try {
-    offsetsOf(name);
+    createOffsetLookup(name);
     return true;
   } catch {
     return false;

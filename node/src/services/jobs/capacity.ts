@@ -11,11 +11,14 @@ const use = z.object({ offered: z.number(), used: z.number() });
 /** Keyed by day, `2026-01-31`. */
 export const capacity = table(use, kept("capacity"));
 
-const books = { capacity, jobs, lookup };
-type Books = Pick<TimerContext<typeof books, unknown>, keyof typeof books | "now">;
+const tables = { capacity, jobs, lookup };
+type CapacityTables = Pick<TimerContext<typeof tables, unknown>, keyof typeof tables | "now">;
 
-/** Counts the time between two signs of life. Time after the last one does not count. */
-export function countUse(c: Books, { address, active, free, lastSeenMs, ...rest }: Worker): void {
+/** Counts the time between two heartbeats. Time after the last one does not count. */
+export function countUse(
+  c: CapacityTables,
+  { address, active, free, lastSeenMs, ...rest }: Worker,
+): void {
   if (!active || !free) return;
   const { cpu } = rest.capabilities;
   const held = [...c.lookup.entries(`held/${address}/`)].map(([, id]) => c.jobs.get(id));
@@ -32,7 +35,7 @@ export function countUse(c: Books, { address, active, free, lastSeenMs, ...rest 
 }
 
 /** For the last 30 days with any capacity. @returns `usedShare` is null if there was none */
-export function usageOf(c: { readonly capacity: Rows<z.output<typeof use>> }) {
+export function readCapacityUsage(c: { readonly capacity: Rows<z.output<typeof use>> }) {
   const days = [...c.capacity.entries()].slice(-30);
   const sum = (resource: keyof z.output<typeof use>) =>
     days.reduce((total, [, day]) => total + day[resource], 0);

@@ -2,7 +2,7 @@
 import type { CommandContext } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import type { Worker } from "../workers/schema.ts";
-import { type Books, catchUp, happen, keep, momentOf } from "./books.ts";
+import { applyEvent, applyOverdueEvents, currentMoment, type JobTables, saveJob } from "./books.ts";
 import { type Event, isFinal } from "./lifecycle.ts";
 import { planSoon } from "./planning.ts";
 import type { Job } from "./schema.ts";
@@ -14,13 +14,13 @@ export type JobCall = Pick<
 >;
 
 /** Returns the job as it is now: everything due is applied, even if its timer has not fired. */
-export function findJob(c: Books & JobCall): Job {
+export function findJob(c: JobTables & JobCall): Job {
   const job = c.jobs.get(c.params.id) ?? c.refuse(404, "job.unknown", { id: c.params.id });
-  return catchUp(c, job);
+  return applyOverdueEvents(c, job);
 }
 
 /** For an id from `lookup`. */
-export function jobAt({ jobs }: { readonly jobs: Rows<Job> }, id: string): Job {
+export function requireJob({ jobs }: { readonly jobs: Rows<Job> }, id: string): Job {
   const job = jobs.get(id);
   if (job === undefined) throw new Error(`the job ${id} is looked up, and is not there`);
   return job;
@@ -28,19 +28,19 @@ export function jobAt({ jobs }: { readonly jobs: Rows<Job> }, id: string): Job {
 
 type Workers = { readonly workers: { get(address: string): Worker | undefined } };
 
-export function workerAt(c: Workers & Pick<JobCall, "refuse">, worker: string): Worker {
-  const detail = `${worker} is no worker: expected one that GET /api/v1/workers lists`;
+export function requireWorker(c: Workers & Pick<JobCall, "refuse">, worker: string): Worker {
+  const detail = `${worker} is not a worker: expected one that GET /api/v1/workers lists`;
   return c.workers.get(worker) ?? c.refuse(404, "worker.unknown", { worker, detail });
 }
 
 /** @param by the address that caused it */
-export function moved(
-  c: Books & Pick<JobCall, "refuse">,
+export function applyEventOrRefuse(
+  c: JobTables & Pick<JobCall, "refuse">,
   job: Job,
   event: Event,
   by: string | null,
 ) {
-  return happen(c, job, event, by) ?? refuseState(c, job);
+  return applyEvent(c, job, event, by) ?? refuseState(c, job);
 }
 
 export function refuseState({ refuse }: Pick<JobCall, "refuse">, { status }: Job): never {
@@ -51,30 +51,32 @@ export function refuseState({ refuse }: Pick<JobCall, "refuse">, { status }: Job
 }
 
 /** For calls that only the job's creator may make. */
-export function createdBy(c: Books & JobCall, by: string): Job {
+export function findOwnJob(c: JobTables & JobCall, by: string): Job {
   const job = findJob(c);
   if (job.creator === by) return job;
   return c.refuse(403, "job.notYours", { detail: `expected its creator, ${job.creator}` });
 }
 
 /** In seconds. Without it no deadline means anything. */
-export function chainNowOf(c: Books & Pick<JobCall, "refuse">): number {
+export function requireChainTime(c: JobTables & Pick<JobCall, "refuse">): number {
   const detail =
     "no block of the chain is confirmed yet: expected a worker to register, and this again some seconds later";
-  return momentOf(c)?.chainNow ?? c.refuse(409, "chainTime.unknown", { detail });
+  return currentMoment(c)?.chainNow ?? c.refuse(409, "chainTime.unknown", { detail });
 }
 
-export type Change = {
+export type JobUpdate = {
   readonly paused?: boolean | undefined;
   readonly priority?: number | undefined;
 };
 
 /** Changes that a creator may make while the job is not over. */
-export function change(c: Books & JobCall, job: Job, { paused, priority }: Change): Job {
+export function updateJob(c: JobTables & JobCall, job: Job, { paused, priority }: JobUpdate): Job {
   if (isFinal(job)) return refuseState(c, job);
   // A paused job cannot be offered, so the offer is withdrawn.
   const isWithdrawn = paused === true && job.status === "assigned";
-  const released = isWithdrawn ? moved(c, job, { kind: "released" }, job.creator) : job;
+  const released = isWithdrawn
+    ? applyEventOrRefuse(c, job, { kind: "released" }, job.creator)
+    : job;
   const call = {
     paused: paused ?? released.paused,
     priority: priority ?? released.priority,
@@ -86,7 +88,7 @@ export function change(c: Books & JobCall, job: Job, { paused, priority }: Chang
   };
   // The worker did not decline the offer.
   const changed = { ...released, ...call, passedBy: job.passedBy };
-  keep(c, released, changed);
+  saveJob(c, released, changed);
   planSoon(c);
   return changed;
 }

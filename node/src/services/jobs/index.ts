@@ -8,14 +8,14 @@ import { service, z } from "../../framework/service.ts";
 import { onEvents } from "../events/handlers.ts";
 import { envKey } from "../sealedEnv.ts";
 import { address, speakerOf, spoken } from "../signed.ts";
-import { amountsOf } from "./amounts.ts";
-import { create, describe, onJobBook } from "./begin.ts";
-import { books } from "./books.ts";
-import { usageOf } from "./capacity.ts";
-import { change, createdBy, findJob, moved, workerAt } from "./findJob.ts";
+import { readAmounts } from "./amounts.ts";
+import { createJob, describeJob, onJobBook } from "./begin.ts";
+import { jobTables } from "./books.ts";
+import { readCapacityUsage } from "./capacity.ts";
+import { applyEventOrRefuse, findJob, findOwnJob, requireWorker, updateJob } from "./findJob.ts";
 import { leaseMs } from "./lifecycle.ts";
-import { append, piece, position, readLog } from "./log.ts";
-import { envFor, envRoute } from "./openEnv.ts";
+import { appendLog, piece, position, readLog } from "./log.ts";
+import { envRoute, serveJobEnv } from "./openEnv.ts";
 import { availableTo, lookAtAll, placeOpen, planned, whyNot } from "./placement.ts";
 import { planningTimer, planSoon } from "./planning.ts";
 import { resultPaths } from "./resultNames.ts";
@@ -29,14 +29,15 @@ import { claim, heartbeat, heldBy, submit } from "./workerCalls.ts";
 const open = true;
 const fence = z.int().min(0);
 const quality = z.number().min(0).max(100);
-const says = <Shape extends z.ZodRawShape>(shape: Shape) => z.strictObject({ ...spoken, ...shape });
+const signedBody = <Shape extends z.ZodRawShape>(shape: Shape) =>
+  z.strictObject({ ...spoken, ...shape });
 
-const base = service("jobs", books);
+const base = service("jobs", jobTables);
 
 // Separate from ending overdue jobs, which must not wait for a plan, or be undone with one.
-const place = base.timer("place", z.null(), (c) => placeOpen(c));
+const placeTimer = base.timer("place", z.null(), (c) => placeOpen(c));
 base.timer(planningTimer.timer, planningTimer.schema, (c) => {
-  if (lookAtAll(c, c.input)) c.at(c.now, place, null);
+  if (lookAtAll(c, c.input)) c.at(c.now, placeTimer, null);
 });
 
 onEvents(base, "jobbook", (event, c) => onJobBook(c, event), { forgets: true });
@@ -48,7 +49,7 @@ export const jobs = withSchedules(base)
     { about: "posts a job without a reward", body: complete(order.extend(spoken)) },
     (c) => {
       const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
-      const job = create(c, speakerOf(c), fields);
+      const job = createJob(c, speakerOf(c), fields);
       return viewOf(c, job);
     },
   )
@@ -72,7 +73,7 @@ export const jobs = withSchedules(base)
       const worker = c.params.address.toLowerCase();
       const page = yield* listed(c, { ...c.query, worker });
       // A worker may be deleted while its jobs remain.
-      if (page.length === 0) workerAt(c, worker);
+      if (page.length === 0) requireWorker(c, worker);
       return page;
     },
   )
@@ -87,7 +88,7 @@ export const jobs = withSchedules(base)
     function* (c) {
       const { worker: by, skip, limit } = c.query;
       if (by === undefined) return yield* listed(c, { status: "open", isDue: true, skip, limit });
-      const worker = workerAt(c, by);
+      const worker = requireWorker(c, by);
       return availableTo(c, worker)
         .slice(skip, skip + limit)
         .map((job) => viewOf(c, job));
@@ -99,9 +100,9 @@ export const jobs = withSchedules(base)
     function* (c) {
       return {
         ...overviewOf(c.totals.get() ?? noTotals),
-        ...amountsOf(c),
+        ...readAmounts(c),
         queue: yield* queueOf(c),
-        capacity: usageOf(c),
+        capacity: readCapacityUsage(c),
       };
     },
   )
@@ -165,7 +166,7 @@ export const jobs = withSchedules(base)
     },
     (c) => {
       const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
-      const job = describe(c, c.sent.body, fields);
+      const job = describeJob(c, c.sent.body, fields);
       return viewOf(c, job);
     },
   )
@@ -174,19 +175,26 @@ export const jobs = withSchedules(base)
     {
       open,
       about: "offers the job to a worker of the creator's choice",
-      body: says({ worker: address }),
+      body: signedBody({ worker: address }),
     },
     (c) => {
-      const job = createdBy(c, speakerOf(c));
-      const worker = workerAt(c, c.body.worker);
+      const job = findOwnJob(c, speakerOf(c));
+      const worker = requireWorker(c, c.body.worker);
       const why = whyNot(c, worker, job);
       if (why !== null) c.refuse(409, "job.unfit", { detail: `expected one that fits: ${why}` });
-      return viewOf(c, moved(c, job, { kind: "offered", worker: worker.address }, job.creator));
+      return viewOf(
+        c,
+        applyEventOrRefuse(c, job, { kind: "offered", worker: worker.address }, job.creator),
+      );
     },
   )
   .command(
     "POST /api/v1/jobs/:id/claim",
-    { open, about: "claims the job; later calls name this claim by its `fence`", body: says({}) },
+    {
+      open,
+      about: "claims the job; later calls name this claim by its `fence`",
+      body: signedBody({}),
+    },
     (c) => {
       const job = claim(c, speakerOf(c));
       return { fence: c.index, leaseMs, job: viewOf(c, job) };
@@ -200,14 +208,14 @@ export const jobs = withSchedules(base)
   .raw(
     envRoute,
     { open, about: "`env` for the worker that has the job, sealed to the `publicKey` it sends" },
-    envFor,
+    serveJobEnv,
   )
   .command(
     "POST /api/v1/jobs/:id/heartbeat",
     {
       open,
       about: "renews the claim, and returns the creator's instructions",
-      body: says({
+      body: signedBody({
         fence,
         state: z.enum(["preparing", "running"]).optional(),
         progress: z.number().min(0).max(100).optional(),
@@ -220,7 +228,7 @@ export const jobs = withSchedules(base)
     {
       open,
       about: "submits the result",
-      body: says({
+      body: signedBody({
         fence,
         result: z.array(cid).max(256),
         names: resultPaths.optional().describe("the path of each file of the result"),
@@ -232,8 +240,8 @@ export const jobs = withSchedules(base)
   )
   .command(
     "POST /api/v1/jobs/:id/log",
-    { open, about: "adds to the output of a running job", body: says({ fence, ...piece }) },
-    (c) => ({ length: append(c, heldBy(c, speakerOf(c), c.body.fence), c.body) }),
+    { open, about: "adds to the output of a running job", body: signedBody({ fence, ...piece }) },
+    (c) => ({ length: appendLog(c, heldBy(c, speakerOf(c), c.body.fence), c.body) }),
   )
   .query(
     "GET /api/v1/jobs/:id/log",
@@ -245,31 +253,39 @@ export const jobs = withSchedules(base)
     {
       open,
       about: "reports that the job failed",
-      body: says({ fence, error: z.string().max(4_096) }),
+      body: signedBody({ fence, error: z.string().max(4_096) }),
     },
     (c) => {
       const by = speakerOf(c);
       const event = { kind: "failed", error: c.body.error } as const;
-      const job = moved(c, heldBy(c, by, c.body.fence), event, by);
+      const job = applyEventOrRefuse(c, heldBy(c, by, c.body.fence), event, by);
       return viewOf(c, job);
     },
   )
   .command(
     "POST /api/v1/jobs/:id/release",
-    { open, about: "releases the job; other workers are offered it first", body: says({ fence }) },
+    {
+      open,
+      about: "releases the job; other workers are offered it first",
+      body: signedBody({ fence }),
+    },
     (c) => {
       const by = speakerOf(c);
-      const job = moved(c, heldBy(c, by, c.body.fence), { kind: "released" }, by);
+      const job = applyEventOrRefuse(c, heldBy(c, by, c.body.fence), { kind: "released" }, by);
       return viewOf(c, job);
     },
   )
   .command(
     "POST /api/v1/jobs/:id/confirm",
-    { open, about: "confirms the result, so that the worker is paid", body: says({ quality }) },
+    {
+      open,
+      about: "confirms the result, so that the worker is paid",
+      body: signedBody({ quality }),
+    },
     (c) => {
-      const job = createdBy(c, speakerOf(c));
+      const job = findOwnJob(c, speakerOf(c));
       const event = { kind: "confirmed", quality: c.body.quality } as const;
-      return viewOf(c, moved(c, job, event, job.creator));
+      return viewOf(c, applyEventOrRefuse(c, job, event, job.creator));
     },
   )
   .command(
@@ -277,13 +293,13 @@ export const jobs = withSchedules(base)
     {
       open,
       about: "disputes the result before an arbiter, with a reason",
-      body: says({ quality: quality.optional(), reason: z.string().max(4_096).optional() }),
+      body: signedBody({ quality: quality.optional(), reason: z.string().max(4_096).optional() }),
     },
     (c) => {
-      const job = createdBy(c, speakerOf(c));
+      const job = findOwnJob(c, speakerOf(c));
       const { quality = null, reason = null } = c.body;
       const event = { kind: "disputed", quality, reason } as const;
-      return viewOf(c, moved(c, job, event, job.creator));
+      return viewOf(c, applyEventOrRefuse(c, job, event, job.creator));
     },
   )
   .command(
@@ -300,15 +316,15 @@ export const jobs = withSchedules(base)
         c.body.outcome === "confirmed"
           ? ({ kind: "upheld", quality: c.body.quality } as const)
           : ({ kind: "rejected", error: c.body.reason } as const);
-      return viewOf(c, moved(c, findJob(c), event, null));
+      return viewOf(c, applyEventOrRefuse(c, findJob(c), event, null));
     },
   )
   .command(
     "POST /api/v1/jobs/:id/cancel",
-    { open, about: "cancels the job, unless a result was submitted", body: says({}) },
+    { open, about: "cancels the job, unless a result was submitted", body: signedBody({}) },
     (c) => {
-      const job = createdBy(c, speakerOf(c));
-      const cancelled = moved(c, job, { kind: "cancelled" }, job.creator);
+      const job = findOwnJob(c, speakerOf(c));
+      const cancelled = applyEventOrRefuse(c, job, { kind: "cancelled" }, job.creator);
       return viewOf(c, cancelled);
     },
   )
@@ -325,10 +341,13 @@ export const jobs = withSchedules(base)
     {
       open,
       about: "pauses or resumes the job, or changes its priority",
-      body: says({ paused: z.boolean().optional(), priority: z.int().min(0).max(100).optional() }),
+      body: signedBody({
+        paused: z.boolean().optional(),
+        priority: z.int().min(0).max(100).optional(),
+      }),
     },
     (c) => {
-      const job = createdBy(c, speakerOf(c));
-      return viewOf(c, change(c, job, c.body));
+      const job = findOwnJob(c, speakerOf(c));
+      return viewOf(c, updateJob(c, job, c.body));
     },
   );

@@ -29,7 +29,7 @@ export type Event =
   | ({ readonly kind: "completed"; readonly isVerified: boolean } & Submission)
   | { readonly kind: "failed"; readonly error: string }
   | { readonly kind: "released" }
-  /** The worker gave no sign of life during its lease. */
+  /** The worker sent no heartbeat during its lease. */
   | { readonly kind: "lost" }
   /** The time of the state is over: the deadline, or the time for the review or the dispute. */
   | { readonly kind: "ended" }
@@ -64,15 +64,15 @@ const failedByMax = 100;
 export const disputeSeconds = 43_200;
 
 /** The next status. A function gets the job as it is after the event. */
-type Way = Status | ((job: Job) => Status);
-const another = ({ failures }: Job): Status => (failures < attemptsMax ? "open" : "failed");
-function answered(job: Job): Status {
+type Transition = Status | ((job: Job) => Status);
+const retryOrFail = ({ failures }: Job): Status => (failures < attemptsMax ? "open" : "failed");
+function statusAfterResult(job: Job): Status {
   if (agreeing(job) !== null) return "submitted";
   return isHopeless(job) ? "failed" : "open";
 }
 const reverted = { reverted: "cancelled" } as const;
 
-const ways: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: Way }>> = {
+const transitions: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: Transition }>> = {
   open: {
     offered: "assigned",
     claimed: "preparing",
@@ -90,19 +90,19 @@ const ways: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: Way }>>
   },
   preparing: {
     started: "running",
-    completed: answered,
+    completed: statusAfterResult,
     released: "open",
-    failed: another,
-    lost: another,
+    failed: retryOrFail,
+    lost: retryOrFail,
     cancelled: "cancelled",
     ended: "expired",
     ...reverted,
   },
   running: {
-    completed: answered,
+    completed: statusAfterResult,
     released: "open",
-    failed: another,
-    lost: another,
+    failed: retryOrFail,
+    lost: retryOrFail,
     cancelled: "cancelled",
     ended: "expired",
     ...reverted,
@@ -119,17 +119,17 @@ const ways: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: Way }>>
 };
 
 /** The job after `event`; null if the event is impossible in its state. */
-export function after(job: Job, event: Event, moment: Moment): Job | null {
-  const way = ways[job.status][event.kind];
-  if (way === undefined) return null;
-  const next = { ...job, ...changesBy(job, event, moment) };
-  const status = typeof way === "function" ? way(next) : way;
+export function nextJobState(job: Job, event: Event, moment: Moment): Job | null {
+  const transition = transitions[job.status][event.kind];
+  if (transition === undefined) return null;
+  const next = { ...job, ...changesForEvent(job, event, moment) };
+  const status = typeof transition === "function" ? transition(next) : transition;
   const changed = { ...next, status };
   if (status === "open") {
     return { ...changed, worker: null, fence: null, ...noLease, progress: 0 };
   }
   if (isHeld(changed)) return changed;
-  return { ...changed, ...noLease, endsAt: endOf(changed, moment) };
+  return { ...changed, ...noLease, endsAt: computeDeadline(changed, moment) };
 }
 
 /** Whether a worker has the job, or an offer of it. */
@@ -138,16 +138,16 @@ export function isHeld({ status }: Pick<Job, "status">): boolean {
 }
 
 export function isFinal({ status }: Pick<Job, "status">): boolean {
-  return Object.keys(ways[status]).length === 0;
+  return Object.keys(transitions[status]).length === 0;
 }
 
 /** Workers that failed at it, or have submitted a result. */
-export function hadTurn({ failedBy, answers }: Job): readonly string[] {
+export function listPastWorkers({ failedBy, answers }: Job): readonly string[] {
   return [...failedBy, ...answers.map(({ worker }) => worker)];
 }
 
 /** Workers that get no further offer, even if nobody else can do the job. */
-export function usedUp({ failedBy, passedBy, answers }: Job): readonly string[] {
+export function listExhaustedWorkers({ failedBy, passedBy, answers }: Job): readonly string[] {
   const turns = Map.groupBy([...failedBy, ...passedBy], (worker) => worker);
   const tooOften = [...turns].flatMap(([worker, { length }]) =>
     length >= attemptsMax ? [worker] : [],
@@ -156,35 +156,35 @@ export function usedUp({ failedBy, passedBy, answers }: Job): readonly string[] 
 }
 
 /** The worker that may claim the job once more, though it gets no offer: it may only have restarted. */
-export function mayRetake({
+export function findWorkerAllowedToRetry({
   failedBy,
   lastError,
 }: Pick<Job, "lastError"> & { readonly failedBy: readonly string[] }): string | undefined {
   const last = failedBy.at(-1);
   const isFirstTime = last !== undefined && failedBy.indexOf(last) === failedBy.length - 1;
-  return isFirstTime && lastError === silenceOf(last) ? last : undefined;
+  return isFirstTime && lastError === silenceError(last) ? last : undefined;
 }
 
-const silenceOf = (worker: string | null) => `${worker} was silent for ${leaseMs / 1000} s`;
+const silenceError = (worker: string | null) => `${worker} was silent for ${leaseMs / 1000} s`;
 
 /** The event that is due by now, if any. */
-export function overdue(job: Job, { nowMs, chainNow }: Moment): Event | null {
+export function findOverdueEvent(job: Job, { nowMs, chainNow }: Moment): Event | null {
   if (isFinal(job)) return null;
   if (chainNow >= job.endsAt) return { kind: "ended" };
   return job.leaseEndsMs !== null && nowMs >= job.leaseEndsMs ? { kind: "lost" } : null;
 }
 
-function endOf({ status, endsAt, reviewSeconds }: Job, { chainNow }: Moment): number {
+function computeDeadline({ status, endsAt, reviewSeconds }: Job, { chainNow }: Moment): number {
   if (status === "submitted") return chainNow + reviewSeconds;
   return status === "disputed" ? chainNow + disputeSeconds : endsAt;
 }
 
-/** A new lease, from a sign of life or an offer. */
-export function leaseFrom({ nowMs, term }: Pick<Moment, "nowMs" | "term">) {
+/** A new lease, from a heartbeat or an offer. */
+export function newLease({ nowMs, term }: Pick<Moment, "nowMs" | "term">) {
   return { leaseEndsMs: nowMs + leaseMs, leaseTerm: term };
 }
 
-function changesBy(job: Job, event: Event, moment: Moment): Partial<Job> {
+function changesForEvent(job: Job, event: Event, moment: Moment): Partial<Job> {
   const had = job.worker === null ? [] : [job.worker];
   const [failed, passed] = [
     [...job.failedBy, ...had].slice(-failedByMax),
@@ -193,7 +193,7 @@ function changesBy(job: Job, event: Event, moment: Moment): Partial<Job> {
   const failures = job.failures + (job.isProven ? 1 : 0);
   switch (event.kind) {
     case "offered":
-      return { worker: event.worker, ...leaseFrom(moment) };
+      return { worker: event.worker, ...newLease(moment) };
     case "claimed": {
       const { worker, fence, isProven } = event;
       const attempt = job.attempt + 1;
@@ -202,13 +202,13 @@ function changesBy(job: Job, event: Event, moment: Moment): Partial<Job> {
         fence,
         isProven,
         attempt,
-        ...leaseFrom(moment),
+        ...newLease(moment),
         passedBy: [],
         wasPaused: job.paused,
       };
     }
     case "completed":
-      return submitted(job, event, moment);
+      return changesForResult(job, event, moment);
     case "failed":
       return { lastError: event.error, failedBy: failed, failures };
     case "lost":
@@ -216,7 +216,7 @@ function changesBy(job: Job, event: Event, moment: Moment): Partial<Job> {
       return {
         failedBy: failed,
         failures,
-        lastError: silenceOf(job.worker),
+        lastError: silenceError(job.worker),
       };
     case "released":
       // New keys could otherwise take it and give it back for ever.
@@ -224,7 +224,7 @@ function changesBy(job: Job, event: Event, moment: Moment): Partial<Job> {
         ? { passedBy: passed }
         : { failedBy: failed };
     case "ended":
-      return endedIn(job);
+      return changesForTimeout(job);
     case "confirmed":
     case "upheld":
       return { quality: event.quality };
@@ -242,7 +242,7 @@ function changesBy(job: Job, event: Event, moment: Moment): Partial<Job> {
   }
 }
 
-function submitted(
+function changesForResult(
   job: Job,
   event: Extract<Event, { kind: "completed" }>,
   { nowMs }: Moment,
@@ -262,7 +262,7 @@ function submitted(
   return { answers, lastError };
 }
 
-function endedIn({ status }: Job): Partial<Job> {
+function changesForTimeout({ status }: Job): Partial<Job> {
   if (status === "submitted") return {};
   if (status === "disputed") return { isHalved: true, lastError: "no arbiter decided in time" };
   return { lastError: `it was still ${status} at its deadline` };

@@ -3,7 +3,7 @@
  * a change of leader. Positions count UTF-16 units from the start of one attempt.
  */
 import { type QueryContext, z } from "../../framework/service.ts";
-import { type Books, type books, digits, shownStatus } from "./books.ts";
+import { displayStatus, type JobTables, type jobTables, padDigits } from "./books.ts";
 import { type JobCall, refuseState } from "./findJob.ts";
 import { isHeld } from "./lifecycle.ts";
 import { type Job, pieceLengthMax } from "./schema.ts";
@@ -22,13 +22,13 @@ export const piece = {
   text: z.string().max(pieceLengthMax),
 };
 
-const pageId = (id: string, page: number): string => `${id}/${digits(page, 12)}`;
-const firstPageOf = (length: number): number =>
+const pageId = (id: string, page: number): string => `${id}/${padDigits(page, 12)}`;
+const firstRetainedPage = (length: number): number =>
   Math.max(0, Math.floor(length / pageLength) - pagesKept);
 
 /** @returns the log's new length */
-export function append(
-  c: Books & Pick<JobCall, "refuse">,
+export function appendLog(
+  c: JobTables & Pick<JobCall, "refuse">,
   job: Job,
   { offset, text }: { readonly offset: number; readonly text: string },
 ): number {
@@ -58,7 +58,7 @@ export function append(
     length += added.length;
     rest = rest.slice(added.length);
   }
-  for (let page = firstPageOf(log.length); page < firstPageOf(length); page += 1) {
+  for (let page = firstRetainedPage(log.length); page < firstRetainedPage(length); page += 1) {
     c.logPages.delete(pageId(job.id, page));
   }
   c.logs.set(job.id, { ...log, length });
@@ -66,39 +66,39 @@ export function append(
 }
 
 export const position = z.object({
-  from: z.coerce.number().int().min(0).default(0).describe("`next` of the last answer"),
-  attempt: z.coerce.number().int().min(0).optional().describe("`attempt` of the last answer"),
+  from: z.coerce.number().int().min(0).default(0).describe("`next` of the last response"),
+  attempt: z.coerce.number().int().min(0).optional().describe("`attempt` of the last response"),
 });
 
-type Reading = Pick<QueryContext<typeof books, unknown, unknown>, "logs" | "logPages">;
+type LogReader = Pick<QueryContext<typeof jobTables, unknown, unknown>, "logs" | "logPages">;
 
-/** The answer's `from` is later than the one asked for if the text between is no longer kept. */
-export function readLog(c: Reading, job: Job, wanted: z.output<typeof position>) {
+/** The response's `from` is later than the one asked for if the text between is no longer kept. */
+export function readLog(c: LogReader, job: Job, query: z.output<typeof position>) {
   const { attempt, length } = c.logs.get(job.id) ?? { attempt: job.attempt, length: 0 };
-  const first = firstPageOf(length) * pageLength;
-  const asked = (wanted.attempt ?? attempt) === attempt ? wanted.from : 0;
-  const from = Math.min(Math.max(first, asked), length);
+  const first = firstRetainedPage(length) * pageLength;
+  const requestedFrom = (query.attempt ?? attempt) === attempt ? query.from : 0;
+  const from = Math.min(Math.max(first, requestedFrom), length);
   let text = "";
   for (let page = Math.floor(from / pageLength); page * pageLength < length; page += 1) {
     text += c.logPages.get(pageId(job.id, page)) ?? "";
   }
   text = text.slice(from % pageLength);
-  return { status: shownStatus(job), attempt, from, next: length, text };
+  return { status: displayStatus(job), attempt, from, next: length, text };
 }
 
 /** Deletes logs some minutes after their attempts ended. */
-export function deleteOldLogs(c: Books): void {
+export function deleteOldLogs(c: JobTables): void {
   let count = 0;
-  for (const [place, id] of c.lookup.entries("logEnds/")) {
+  for (const [key, id] of c.lookup.entries("logEnds/")) {
     count += 1;
-    if (Number(place.split("/")[1]) > c.now || count > deletedMax) return;
-    c.lookup.delete(place);
+    if (Number(key.split("/")[1]) > c.now || count > deletedMax) return;
+    c.lookup.delete(key);
     const job = c.jobs.get(id);
     if (job === undefined || !isHeld(job)) deleteLog(c, id);
   }
 }
 
-export function deleteLog(c: Books, id: string): void {
+export function deleteLog(c: JobTables, id: string): void {
   for (const [page] of c.logPages.entries(`${id}/`)) c.logPages.delete(page);
   c.logs.delete(id);
 }

@@ -4,41 +4,41 @@
  * Safety assumes: dstack gives the key only to members. Each relies on its own state to know who has claimed a job.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { readAs } from "../../framework/expected.ts";
-import { filled } from "../../framework/route.ts";
+import { parseInput } from "../../framework/expected.ts";
+import { fillRouteParams } from "../../framework/route.ts";
 import { type At, type Served, z } from "../../framework/service.ts";
 import { openEnv, privateKeyAt, sealEnv } from "../sealedEnv.ts";
 import { requireSignature, spoken } from "../signed.ts";
-import type { books } from "./books.ts";
+import type { jobTables } from "./books.ts";
 import { isHeld } from "./lifecycle.ts";
 import type { Job } from "./schema.ts";
 
-type MemberContext = At<typeof books>;
+type MemberContext = At<typeof jobTables>;
 
 export const envRoute = "POST /api/v1/jobs/:id/env";
 const request = z.strictObject({
   ...spoken,
   fence: z.int().min(0),
-  /** A key that the worker makes for this request, so that nobody on the way can read the answer. */
+  /** A key that the worker makes for this request, so that nobody on the way can read the response. */
   publicKey: z.string().regex(/^[0-9a-f]{64}$/, "expected 32 bytes, in hex"),
 });
 const requestBytesMax = 4_096;
 
-/** The call changes nothing. If somebody repeats it, the answer is still readable only by the worker. */
-export async function envFor(
+/** The call changes nothing. If somebody repeats it, the response is still readable only by the worker. */
+export async function serveJobEnv(
   call: Served<{ readonly id: string }>,
   at: MemberContext,
 ): Promise<Response> {
   const { params, refuse } = call;
-  const sent = jsonIn(await call.read(requestBytesMax));
-  const read = readAs(request, "body", sent);
+  const sent = tryParseJson(await call.read(requestBytesMax));
+  const read = parseInput(request, "body", sent);
   if ("problems" in read)
     return refuse(400, "request.invalid", { detail: read.problems.join("; ") });
   const body = read.data as z.output<typeof request>;
-  const route = filled(envRoute, params);
+  const route = fillRouteParams(envRoute, params);
   const by = requireSignature({ sent: { route, body: sent }, body, cluster: at.chain, refuse });
   const { fence, publicKey } = body;
-  const job = await jobSince(at, params.id, fence);
+  const job = await waitForFence(at, params.id, fence);
   if (job === undefined || job.worker !== by || job.fence !== fence || !isHeld(job)) {
     return refuse(409, "fence.old", {
       detail: "expected the worker that has the job, and its fence",
@@ -51,14 +51,14 @@ export async function envFor(
     const detail = `expected variables that ${job.creator} sealed to this cluster's key`;
     return refuse(422, "env.foreign", { detail });
   });
-  const answer = await sealEnv(env, publicKey, owner).catch(() =>
+  const resealed = await sealEnv(env, publicKey, owner).catch(() =>
     refuse(400, "request.invalid", { detail: "body.publicKey: expected one of X25519" }),
   );
-  return Response.json({ env: answer });
+  return Response.json({ env: resealed });
 }
 
 /** null if it is not JSON; the schema then refuses it. */
-function jsonIn(bytes: Uint8Array): unknown {
+function tryParseJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(bytes));
   } catch {
@@ -66,13 +66,17 @@ function jsonIn(bytes: Uint8Array): unknown {
   }
 }
 
-const [lateMsMax, lookMs] = [3_000, 50];
+const [lateMsMax, pollIntervalMs] = [3_000, 50];
 
 /** Fences only grow. If the job has an older fence or none, this member may not know about the claim yet. */
-async function jobSince(at: MemberContext, id: string, fence: number): Promise<Job | undefined> {
-  for (let waitedMs = 0; ; waitedMs += lookMs) {
+async function waitForFence(
+  at: MemberContext,
+  id: string,
+  fence: number,
+): Promise<Job | undefined> {
+  for (let waitedMs = 0; ; waitedMs += pollIntervalMs) {
     const job = at.read(({ jobs }) => jobs.get(id));
     if ((job?.fence ?? 0) >= fence || waitedMs >= lateMsMax) return job;
-    await pause(lookMs, undefined, { signal: at.signal });
+    await pause(pollIntervalMs, undefined, { signal: at.signal });
   }
 }

@@ -1,9 +1,15 @@
 /** Offers open jobs to workers by the plan, and ends overdue jobs. One timer serves all jobs. */
 import type { Rows } from "../../framework/tables.ts";
 import { isProven, type Worker } from "../workers/schema.ts";
-import { type Books, catchUp, digits, happen, momentOf } from "./books.ts";
-import { jobAt } from "./findJob.ts";
-import { hadTurn, mayRetake, usedUp } from "./lifecycle.ts";
+import {
+  applyEvent,
+  applyOverdueEvents,
+  currentMoment,
+  type JobTables,
+  padDigits,
+} from "./books.ts";
+import { requireJob } from "./findJob.ts";
+import { findWorkerAllowedToRetry, listExhaustedWorkers, listPastWorkers } from "./lifecycle.ts";
 import { deleteOldLogs } from "./log.ts";
 import { isAnyAble } from "./plan/requirements.ts";
 import type { Worker as Host, Job as Planned } from "./plan/types.ts";
@@ -43,7 +49,7 @@ const againMs = 10_000;
  * @param dueMs the time for which this look was scheduled
  * @returns false if another look has replaced it
  */
-export function lookAtAll(c: Books, dueMs: number): boolean {
+export function lookAtAll(c: JobTables, dueMs: number): boolean {
   if (c.nextLook.get() !== dueMs) return false;
   c.nextLook.delete();
   const ended = endOverdue(c);
@@ -56,24 +62,25 @@ export function lookAtAll(c: Books, dueMs: number): boolean {
 }
 
 /** Offers open jobs to workers. */
-export function placeOpen(c: Books): void {
+export function placeOpen(c: JobTables): void {
   const chosen = planned(c, {});
   for (const assignment of chosen.assignments) {
     const { job, worker } = assignment;
-    const open = jobAt(c, job);
+    const open = requireJob(c, job);
     // An unproven worker gets only one job at a time, so this checks again after each offer.
     const known = c.workers.get(worker);
-    if (known === undefined || whyNot(c, known, open, usedUp(open)) !== null) continue;
-    happen(c, open, { kind: "offered", worker, reason: reasonFor(chosen, assignment) }, null);
+    if (known === undefined || whyNot(c, known, open, listExhaustedWorkers(open)) !== null)
+      continue;
+    applyEvent(c, open, { kind: "offered", worker, reason: reasonFor(chosen, assignment) }, null);
   }
-  const pauses = chosen.waiting.map(({ job }) => pauseLeftMs(c, jobAt(c, job)));
+  const pauses = chosen.waiting.map(({ job }) => pauseLeftMs(c, requireJob(c, job)));
   if (pauses.some((ms) => ms > 0)) planSoon(c, Math.min(...pauses.filter((ms) => ms > 0)));
   if (chosen.assignments.length + chosen.waiting.length >= plannedMax.jobs) planSoon(c, turnMs);
 }
 
-function endOverdue(c: Books): number {
+function endOverdue(c: JobTables): number {
   const ids = new Set<string>();
-  const moment = momentOf(c);
+  const moment = currentMoment(c);
   if (moment === null) return 0;
   const { nowMs, chainNow } = moment;
   const clocks = [
@@ -86,11 +93,11 @@ function endOverdue(c: Books): number {
       ids.add(id);
     }
   }
-  for (const id of ids) catchUp(c, jobAt(c, id));
+  for (const id of ids) applyOverdueEvents(c, requireJob(c, id));
   return ids.size;
 }
 
-function reviewPostponed(c: Books): void {
+function reviewPostponed(c: JobTables): void {
   const ids = new Set<string>();
   for (const [place, id] of c.lookup.entries("notBefore/")) {
     if (dueIn(place) > c.now || ids.size >= reviewedMax.due) break;
@@ -102,16 +109,16 @@ function reviewPostponed(c: Books): void {
   }
   // A leader of an earlier release ends a job without a note for its followers.
   for (const id of someOf(c.lookup, "postponed/", reviewedMax.others, () => true, 200)) ids.add(id);
-  for (const id of ids) review(c, jobAt(c, id));
+  for (const id of ids) review(c, requireJob(c, id));
 }
 
 /** null if nothing will become due. */
-function untilNextMs(c: Books): number | null {
+function untilNextMs(c: JobTables): number | null {
   const [end, ...byHost] = ["ends/", "lease/", "notBefore/"].map(
     (prefix) => c.lookup.entries(prefix).next().value?.[0],
   );
   if (end === undefined) return null;
-  const chainNow = momentOf(c)?.chainNow ?? 0;
+  const chainNow = currentMoment(c)?.chainNow ?? 0;
   // Half of the remaining time, because a chain's clock is less regular than a host's.
   const endMs = Math.min(((dueIn(end) - chainNow) * 1_000) / 2, blindMsMax);
   return Math.min(endMs, ...byHost.map((place) => (place ? dueIn(place) - c.now : endMs)));
@@ -121,9 +128,9 @@ function untilNextMs(c: Books): number | null {
 const dueIn = (place: string): number => Number(place.split("/")[1]);
 
 /** The plan for all waiting jobs, as things are now. */
-export function planned(c: Books, given: Options): Plan {
+export function planned(c: JobTables, given: Options): Plan {
   const options = { ...given, strategy: given.strategy ?? strategyFor(c, "jobs") };
-  const open = plannable(c, (job) => [...hadTurn(job), ...job.passedBy]);
+  const open = plannable(c, (job) => [...listPastWorkers(job), ...job.passedBy]);
   if (open.length === 0) return plan([], [], options);
   const { first = [], last = [] } = Object.groupBy(hostsFor(c, open), ({ passedMs }) =>
     passedMs !== null && c.now < passedMs + passedOverMs ? "last" : "first",
@@ -149,16 +156,16 @@ export function planned(c: Books, given: Options): Plan {
 }
 
 /** If only workers that had their turn can do the job, it goes back to them after a pause. */
-function withSecondTurns(c: Books, wanted: Planned, hosts: readonly Host[]): Planned {
+function withSecondTurns(c: JobTables, wanted: Planned, hosts: readonly Host[]): Planned {
   if (wanted.avoid.length === 0 || isAnyAble(wanted, hosts)) return wanted;
-  const job = jobAt(c, wanted.id);
-  return pauseLeftMs(c, job) > 0 ? wanted : { ...wanted, avoid: usedUp(job) };
+  const job = requireJob(c, wanted.id);
+  return pauseLeftMs(c, job) > 0 ? wanted : { ...wanted, avoid: listExhaustedWorkers(job) };
 }
 
-function pauseLeftMs(c: Books, { id, events, failedBy, passedBy }: Job): number {
+function pauseLeftMs(c: JobTables, { id, events, failedBy, passedBy }: Job): number {
   const turns = Math.min(failedBy.length + passedBy.length, 6);
   if (turns === 0) return 0;
-  const openedMs = c.history.get(`${id}/${digits(events, 6)}`)?.atMs ?? 0;
+  const openedMs = c.history.get(`${id}/${padDigits(events, 6)}`)?.atMs ?? 0;
   return openedMs + turns * againMs - c.now;
 }
 
@@ -215,11 +222,11 @@ function wantedOf<Row>(
 
 /** The jobs that are offered to a worker, followed by others that it could claim if no strategy is chosen. */
 export function availableTo(c: PlanTables, worker: Worker): readonly Job[] {
-  const held = [...c.lookup.entries(`held/${worker.address}/`)].map(([, id]) => jobAt(c, id));
+  const held = [...c.lookup.entries(`held/${worker.address}/`)].map(([, id]) => requireJob(c, id));
   const offered = held.filter(({ status }) => status === "assigned");
   if (strategyFor(c, "jobs") !== undefined) return offered;
   const { assignments } = plan([hostOf(c, worker)], plannable(c, barredFrom));
-  return [...offered, ...assignments.map(({ job }) => jobAt(c, job))];
+  return [...offered, ...assignments.map(({ job }) => requireJob(c, job))];
 }
 
 /** Checks by the plan's rules whether the worker could have the job now. @returns why not; null if it could */
@@ -238,13 +245,13 @@ export function whyNot(
 
 /** Workers that cannot claim the job without an offer. */
 function barredFrom(job: Job): readonly string[] {
-  return hadTurn(job).filter((worker) => worker !== mayRetake(job));
+  return listPastWorkers(job).filter((worker) => worker !== findWorkerAllowedToRetry(job));
 }
 
 /** The open jobs. @param avoid returns workers to exclude */
 function plannable(c: PlanTables, avoid: (job: Job) => readonly string[]): readonly Planned[] {
   return someOf(c.lookup, "waiting/", plannedMax.jobs).flatMap((id) => {
-    const job = jobAt(c, id);
+    const job = requireJob(c, id);
     return asPlanned(job, avoid(job)) ?? [];
   });
 }
@@ -254,7 +261,7 @@ function hostOf({ jobs, lookup }: PlanTables, candidate: Worker): Host {
   const { cpu, memoryMb, gpuModel, vramMb, docker, wasm, network } = capabilities;
   const free = { cpu, memoryMb, vramMb };
   for (const [, id] of lookup.entries(`held/${address}/`)) {
-    const { requirements } = jobAt({ jobs }, id);
+    const { requirements } = requireJob({ jobs }, id);
     free.cpu -= requirements?.cpu ?? 0;
     free.memoryMb -= requirements?.memoryMb ?? 0;
     free.vramMb -= requirements?.vramMb ?? 0;

@@ -5,7 +5,7 @@
  * then it is like a funded job whose description is still to come. So members and workers of earlier releases neither
  * begin it too soon, nor need to know why it waited.
  */
-import { type Books, bucketOf, digits, happen, write } from "./books.ts";
+import { applyEvent, type JobTables, padDigits, toBucket, writeWithHistory } from "./books.ts";
 import type { JobCall } from "./findJob.ts";
 import { isFinal } from "./lifecycle.ts";
 import { type Description, inputsMax, type Job, type Order, type Postponement } from "./schema.ts";
@@ -20,7 +20,7 @@ const followersMax = 100;
  *
  * @returns the job, which the caller has to write
  */
-export function takeOrder(c: Books & Pick<JobCall, "refuse">, job: Job, order: Order): Job {
+export function takeOrder(c: JobTables & Pick<JobCall, "refuse">, job: Job, order: Order): Job {
   const { after = [], afterState = "confirmed", notBefore = null, ...description } = order;
   if (after.length === 0 && notBefore === null) return described(c, job, description);
   if (notBefore !== null && notBefore >= job.deadline) {
@@ -42,7 +42,7 @@ export function takeOrder(c: Books & Pick<JobCall, "refuse">, job: Job, order: O
   return { ...job, priority: description.priority };
 }
 
-function predecessor(c: Books & Pick<JobCall, "refuse">, job: Job, id: string) {
+function predecessor(c: JobTables & Pick<JobCall, "refuse">, job: Job, id: string) {
   const before = c.jobs.get(id);
   // Only earlier jobs, so that none waits for itself.
   if (before === undefined || before.creator !== job.creator || before.number >= job.number) {
@@ -56,7 +56,7 @@ function predecessor(c: Books & Pick<JobCall, "refuse">, job: Job, id: string) {
   return { id, funding: before.chain?.funding ?? null };
 }
 
-function described(c: Books, job: Job, description: Description): Job {
+function described(c: JobTables, job: Job, description: Description): Job {
   const { kind, requirements, priority, minReputation, provider, replication, tier } = description;
   c.descriptions.set(job.id, description);
   return {
@@ -75,7 +75,7 @@ function described(c: Books, job: Job, description: Description): Job {
 }
 
 /** Starts a postponed job if its turn has come, or cancels it if it never will. */
-export function review(c: Books, job: Job): void {
+export function review(c: JobTables, job: Job): void {
   const row = postponementOf(c, job);
   if (row === null || row.description === null || job.status !== "open") {
     unlist(c, job);
@@ -83,7 +83,7 @@ export function review(c: Books, job: Job): void {
   }
   const obstacle = obstacleTo(c, row, row.description);
   if (obstacle !== null) {
-    happen(c, { ...job, lastError: obstacle }, { kind: "cancelled" }, null);
+    applyEvent(c, { ...job, lastError: obstacle }, { kind: "cancelled" }, null);
     unlist(c, job);
     return;
   }
@@ -103,11 +103,11 @@ export function review(c: Books, job: Job): void {
   const description = withResults(row.description, before);
   // The creator may have changed the priority meanwhile.
   const started = described(c, job, { ...description, priority: job.priority });
-  write(c, job, started, { event: "ready", by: null });
+  writeWithHistory(c, job, started, { event: "ready", by: null });
 }
 
 /** @returns why the job can never begin; null if it may */
-function obstacleTo(c: Books, { after }: Postponement, { inputs }: Description): string | null {
+function obstacleTo(c: JobTables, { after }: Postponement, { inputs }: Description): string | null {
   let fileCount = inputs.length;
   for (const { id, funding } of after) {
     const before = c.jobs.get(id);
@@ -131,7 +131,7 @@ function withResults(description: Description, before: readonly Job[]): Descript
   return { ...description, inputs, command: takesInputs ? inputs : command };
 }
 
-function unlist(c: Books, job: Job): void {
+function unlist(c: JobTables, job: Job): void {
   const row = c.postponed.get(job.id);
   for (const place of row === undefined ? [] : placesOf(job, row)) c.lookup.delete(place);
   c.lookup.delete(`review/${job.id}`);
@@ -140,12 +140,12 @@ function unlist(c: Books, job: Job): void {
 /** The keys in `lookup` under which a job is found while it waits. */
 function placesOf(job: Job, { after, notBefore }: Postponement): readonly string[] {
   return [
-    `postponed/${bucketOf(job.number)}/${job.id}`,
+    `postponed/${toBucket(job.number)}/${job.id}`,
     ...after.map(({ id }) => `followers/${id}/${job.id}`),
     ...(notBefore === null ? [] : [timePlaceOf(job, notBefore)]),
   ];
 }
 
 function timePlaceOf({ id }: Job, notBefore: number): string {
-  return `notBefore/${digits(notBefore * 1_000, 15)}/${id}`;
+  return `notBefore/${padDigits(notBefore * 1_000, 15)}/${id}`;
 }

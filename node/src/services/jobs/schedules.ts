@@ -4,10 +4,10 @@
  */
 import { type Service, type Timer, z } from "../../framework/service.ts";
 import { speakerOf, spoken } from "../signed.ts";
-import { create } from "./begin.ts";
-import { type Books, type books, catchUp, momentOf } from "./books.ts";
-import { calendarExpected, calendarOf, isTimeZone, nextAfter } from "./calendar.ts";
-import { chainNowOf, type JobCall } from "./findJob.ts";
+import { createJob } from "./begin.ts";
+import { applyOverdueEvents, currentMoment, type JobTables, type jobTables } from "./books.ts";
+import { calendarExpected, isTimeZone, nextDueTime, parseCalendar } from "./calendar.ts";
+import { type JobCall, requireChainTime } from "./findJob.ts";
 import { isHeld } from "./lifecycle.ts";
 import { complete, type Schedule, scheduledJob } from "./schema.ts";
 
@@ -20,7 +20,7 @@ const wanted = z.strictObject({
   when: z
     .string()
     .max(200, { abort: true })
-    .refine((text) => calendarOf(text) !== null, calendarExpected)
+    .refine((text) => parseCalendar(text) !== null, calendarExpected)
     .describe('such as "every night", "every monday at 08:30" or "0 3 * * *"'),
   timeZone: z
     .string()
@@ -36,7 +36,7 @@ const wanted = z.strictObject({
   job: complete(scheduledJob),
 });
 
-export function withSchedules<Calls>(base: Service<typeof books, Calls>) {
+export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
   const timer: Timer<string> = base.timer("schedule", z.string(), (c) => {
     const schedule = c.schedules.get(c.input);
     if (schedule === undefined) return;
@@ -59,7 +59,7 @@ export function withSchedules<Calls>(base: Service<typeof books, Calls>) {
         const { name } = c.params;
         const { when, timeZone, withinSeconds, job } = c.body;
         const creator = speakerOf(c);
-        chainNowOf(c);
+        requireChainTime(c);
         if (!scheduleName.test(name)) {
           const detail = "name: expected up to 63 lower-case letters, digits and hyphens";
           c.refuse(400, "request.invalid", { detail });
@@ -112,26 +112,26 @@ export function withSchedules<Calls>(base: Service<typeof books, Calls>) {
 
 type Unarmed = Omit<Schedule, "nextMs" | "timer">;
 
-function armed(c: Books, timer: Timer<string>, name: string, schedule: Unarmed): Schedule {
-  const calendar = calendarOf(schedule.when);
-  const nextMs = calendar === null ? null : nextAfter(calendar, schedule.timeZone, c.now);
+function armed(c: JobTables, timer: Timer<string>, name: string, schedule: Unarmed): Schedule {
+  const calendar = parseCalendar(schedule.when);
+  const nextMs = calendar === null ? null : nextDueTime(calendar, schedule.timeZone, c.now);
   return { ...schedule, nextMs, timer: nextMs === null ? null : c.at(nextMs, timer, name) };
 }
 
 /** Posts the job, unless the last one still has no result. */
-function run(c: Books, schedule: Schedule): Schedule {
+function run(c: JobTables, schedule: Schedule): Schedule {
   const { creator, job, withinSeconds, lastJob } = schedule;
   const known = lastJob === null ? undefined : c.jobs.get(lastJob);
-  const last = known && catchUp(c, known);
+  const last = known && applyOverdueEvents(c, known);
   if (last !== undefined && (last.status === "open" || isHeld(last))) {
     return { ...schedule, skipped: schedule.skipped + 1 };
   }
   // The chain's clock stands still while the chain is away.
-  const now = Math.max(momentOf(c)?.chainNow ?? 0, Math.floor(c.now / 1_000));
+  const now = Math.max(currentMoment(c)?.chainNow ?? 0, Math.floor(c.now / 1_000));
   const refuse = (_status: number, code: string): never => {
     throw new Error(`the job of a schedule was refused: ${code}`);
   };
-  const { id } = create({ ...c, refuse }, creator, { ...job, deadline: now + withinSeconds });
+  const { id } = createJob({ ...c, refuse }, creator, { ...job, deadline: now + withinSeconds });
   return { ...schedule, lastJob: id, runs: schedule.runs + 1 };
 }
 

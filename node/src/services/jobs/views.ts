@@ -4,12 +4,12 @@ import { type QueryContext, z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import type { Steps } from "../../store/steps.ts";
 import { address } from "../signed.ts";
-import { type books, shownStatus } from "./books.ts";
-import { jobAt } from "./findJob.ts";
+import { displayStatus, type jobTables } from "./books.ts";
+import { requireJob } from "./findJob.ts";
 import { isFinal } from "./lifecycle.ts";
 import { type Job, type Postponement, status } from "./schema.ts";
 
-type Tables = QueryContext<typeof books, unknown, unknown>;
+type Tables = QueryContext<typeof jobTables, unknown, unknown>;
 type Described = Pick<Tables, "jobs" | "lookup" | "descriptions" | "postponed" | "resultNames">;
 
 /** Leaves out submitted results until enough workers agree. */
@@ -31,7 +31,7 @@ export function viewOf(c: Described, job: Job) {
     ...(postponement !== null && timingOf(job, postponement)),
     inputs,
     submittedBy,
-    status: shownStatus(job),
+    status: displayStatus(job),
     /** The path of each file of `result`; null if the worker named none. */
     resultNames: namesOf(c, job),
   };
@@ -104,13 +104,13 @@ export function* queueOf(
 ): Steps<{ length: number; postponed: number; oldestMs: number | null }> {
   let [looked, postponed] = [0, 0];
   for (const [, id] of c.lookup.entries("postponed/")) {
-    if (isPostponed(c, jobAt(c, id))) postponed += 1;
+    if (isPostponed(c, requireJob(c, id))) postponed += 1;
     looked += 1;
     if (looked % jobsAtOnce === 0) yield;
   }
   const counts = { length: (c.totals.get()?.byStatus.open ?? 0) - postponed, postponed };
   for (const [, id] of c.lookup.entries("status/open/")) {
-    const job = jobAt(c, id);
+    const job = requireJob(c, id);
     if (!isPostponed(c, job)) return { ...counts, oldestMs: c.now - queuedMsOf(c, job) };
     looked += 1;
     if (looked % jobsAtOnce === 0) yield;
@@ -156,12 +156,12 @@ export function* listed(
     const nth = place.slice(place.lastIndexOf("/") + 1);
     const isAsked = places.slice(1, -1).every((other) => c.lookup.has(other + nth));
     if (!isAsked) continue;
-    if (minReward !== undefined && BigInt(jobAt(c, id).reward) < BigInt(minReward)) continue;
-    if (minReputation !== undefined && jobAt(c, id).minReputation < minReputation) continue;
-    if (isCompleted && !completed.includes(jobAt(c, id).status)) continue;
-    if (filter.isDue && isPostponed(c, jobAt(c, id))) continue;
+    if (minReward !== undefined && BigInt(requireJob(c, id).reward) < BigInt(minReward)) continue;
+    if (minReputation !== undefined && requireJob(c, id).minReputation < minReputation) continue;
+    if (isCompleted && !completed.includes(requireJob(c, id).status)) continue;
+    if (filter.isDue && isPostponed(c, requireJob(c, id))) continue;
     passed += 1;
-    if (passed > skip) found.push(viewOf(c, jobAt(c, id)));
+    if (passed > skip) found.push(viewOf(c, requireJob(c, id)));
   }
   return found;
 }

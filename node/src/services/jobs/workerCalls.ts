@@ -1,18 +1,24 @@
 /** The calls of a worker that has a job. */
 import { isProven } from "../workers/schema.ts";
-import { type Books, happen, keep } from "./books.ts";
-import { findJob, type JobCall, moved, refuseState, workerAt } from "./findJob.ts";
-import { isFinal, leaseFrom, leaseMs } from "./lifecycle.ts";
+import { applyEvent, type JobTables, saveJob } from "./books.ts";
+import {
+  applyEventOrRefuse,
+  findJob,
+  type JobCall,
+  refuseState,
+  requireWorker,
+} from "./findJob.ts";
+import { isFinal, leaseMs, newLease } from "./lifecycle.ts";
 import { whyNot } from "./placement.ts";
 import { agreeOnNames, type Submission } from "./replication.ts";
 import type { Job } from "./schema.ts";
 import { strategyFor } from "./strategy.ts";
 
 /** @returns the job with its new fence; calls with an older fence are refused from now on */
-export function claim(c: Books & JobCall, by: string): Job {
+export function claim(c: JobTables & JobCall, by: string): Job {
   const job = findJob(c);
   const { refuse } = c;
-  const worker = workerAt(c, by);
+  const worker = requireWorker(c, by);
   if (job.status === "assigned" && job.worker !== by) {
     refuse(409, "job.taken", { detail: `it is offered to ${job.worker}` });
   }
@@ -29,11 +35,11 @@ export function claim(c: Books & JobCall, by: string): Job {
     fence: c.index,
     isProven: isProven(worker),
   } as const;
-  return happen(c, job, event, by) ?? refuseState(c, job);
+  return applyEvent(c, job, event, by) ?? refuseState(c, job);
 }
 
 /** Finds a job that this worker has, or had last. */
-export function heldBy(c: Books & JobCall, by: string, fence: number): Job {
+export function heldBy(c: JobTables & JobCall, by: string, fence: number): Job {
   const job = findJob(c);
   if (job.fence === fence && job.worker === by) return job;
   const detail = `expected the fence of the claim that counts, got ${fence}`;
@@ -41,7 +47,7 @@ export function heldBy(c: Books & JobCall, by: string, fence: number): Job {
 }
 
 export function submit(
-  c: Books & JobCall,
+  c: JobTables & JobCall,
   by: string,
   { fence, result, exitCode, output, names }: Submission & { readonly fence: number },
 ): Job {
@@ -51,7 +57,7 @@ export function submit(
   }
   const isVerified = c.workers.get(by)?.verified === true;
   const event = { kind: "completed", result, exitCode, output, names, isVerified } as const;
-  const job = moved(c, heldBy(c, by, fence), event, by);
+  const job = applyEventOrRefuse(c, heldBy(c, by, fence), event, by);
   if (job.status !== "submitted") return job;
   if (output !== undefined) c.outputs.set(job.id, output);
   if (names !== undefined && agreeOnNames(job))
@@ -65,16 +71,16 @@ export type Beat = {
   readonly progress?: number | undefined;
 };
 
-export function heartbeat(c: Books & JobCall, by: string, { fence, state, progress }: Beat) {
+export function heartbeat(c: JobTables & JobCall, by: string, { fence, state, progress }: Beat) {
   const held = heldBy(c, by, fence);
   // The job was cancelled, or the worker was too late, and it does not know yet.
   if (isFinal(held)) return { leaseMs: 0, wanted: "stop" } as const;
   const isStarted = state === "running" && held.status === "preparing";
-  const job = isStarted ? moved(c, held, { kind: "started" }, by) : held;
+  const job = isStarted ? applyEventOrRefuse(c, held, { kind: "started" }, by) : held;
   if (job.status !== "preparing" && job.status !== "running") return refuseState(c, job);
-  keep(c, job, {
+  saveJob(c, job, {
     ...job,
-    ...leaseFrom({ nowMs: c.now, term: c.term }),
+    ...newLease({ nowMs: c.now, term: c.term }),
     progress: progress ?? job.progress,
   });
   return { leaseMs, wanted: job.paused ? "pause" : "run" } as const;

@@ -1,15 +1,15 @@
 /** The tables in PostgreSQL, and the format of their rows. */
 import type { Change } from "../../framework/changeTypes.ts";
 import { onChain } from "../events/tables.ts";
-import { books, shownStatus } from "../jobs/books.ts";
+import { displayStatus, jobTables } from "../jobs/books.ts";
 
 /** Keyed by the tables' names in PostgreSQL. */
 export const fields = {
   events: onChain.chainEvents,
-  jobs: books.jobs,
-  job_events: books.history,
-  workers: books.workers,
-  reputation: books.reputation,
+  jobs: jobTables.jobs,
+  job_events: jobTables.history,
+  workers: jobTables.workers,
+  reputation: jobTables.reputation,
 };
 
 /** A schema of its own, so that the rest of the database is never touched. */
@@ -65,7 +65,7 @@ function shown(change: Change<typeof fields>): object {
   }
   const { deadline, endsAt, ...row } = change.row;
   const times = { deadlineMs: deadline * 1_000, endsMs: endsAt * 1_000 };
-  return { ...row, ...times, status: shownStatus(change.row) };
+  return { ...row, ...times, status: displayStatus(change.row) };
 }
 
 /** Converts names to columns. For example, `leaseEndsMs` becomes the time `lease_ends`. */

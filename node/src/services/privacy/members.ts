@@ -1,6 +1,6 @@
 /** The requests that members send one another, over mutually attested channels. */
 import { setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../../errors.ts";
+import { getErrorMessage } from "../../errors.ts";
 import { type At, table, z } from "../../framework/service.ts";
 import type { Declined, Gateway } from "./gateway.ts";
 import type { KeyStatement } from "./keyStatement.ts";
@@ -95,7 +95,11 @@ const trafficOfAll = (at: MemberContext): Promise<readonly MemberTraffic[]> =>
     at.members().map((member) =>
       ask<Traffic & { readonly endpoint: string }>(member, question.traffic, at).then(
         (counts): MemberTraffic => ({ member, isHealthy: true, ...counts }),
-        (error: unknown): MemberTraffic => ({ member, isHealthy: false, reason: reasonOf(error) }),
+        (error: unknown): MemberTraffic => ({
+          member,
+          isHealthy: false,
+          reason: getErrorMessage(error),
+        }),
       ),
     ),
   );

@@ -1,7 +1,7 @@
 /** Relays encrypted requests from clients to other members, and to nobody else. It learns who asks, but not what. */
-import { reasonOf } from "../../errors.ts";
+import { getErrorMessage } from "../../errors.ts";
 import type { Served } from "../../framework/service.ts";
-import { createShares } from "../../framework/shares.ts";
+import { createFairLimiter } from "../../framework/shares.ts";
 import { mediaTypes, sealedBytesMax } from "./encapsulation.ts";
 import type { Gateway } from "./gateway.ts";
 import { doesRelay, handOver, type MemberContext, type Traffic } from "./members.ts";
@@ -18,7 +18,7 @@ const underWayMax = 64;
 
 export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
   let [relayed, failed] = [0, 0];
-  const shares = createShares(underWayMax);
+  const shares = createFairLimiter(underWayMax);
 
   async function pass(
     { params, refuse, unavailable }: RelayCall,
@@ -29,7 +29,7 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
     relayed += 1;
     const answered = await handOver(member, sealed, at).catch((error: unknown) => {
       failed += 1;
-      return unavailable("privacy.away", { detail: reasonOf(error), outcome: "indefinite" });
+      return unavailable("privacy.away", { detail: getErrorMessage(error), outcome: "indefinite" });
     });
     if (typeof answered !== "string") {
       const headers = { "content-type": mediaTypes.response, "cache-control": "no-store" };

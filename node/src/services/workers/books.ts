@@ -1,6 +1,6 @@
 /** The tables of the workers' service, including those shared with others, and the parameters of its lists. */
 import { type TimerContext, z } from "../../framework/service.ts";
-import { inCluster } from "../events/clusterEvents.ts";
+import { clusterEventTables } from "../events/clusterEvents.ts";
 import { onChain } from "../events/handlers.ts";
 import { chainWanted } from "../events/tables.ts";
 import { parameterChanges } from "../governance/tables.ts";
@@ -21,7 +21,7 @@ export const books = {
   jobs,
   lookup,
   parameterChanges,
-  ...inCluster,
+  ...clusterEventTables,
   ...onChain,
 };
 export type Books = Omit<TimerContext<typeof books, unknown>, "input">;

@@ -2,8 +2,8 @@
  * A worker's reputation. Only this file changes a score, and each change has a row of history. Their sum is the score.
  */
 import type { TimerContext } from "../../framework/service.ts";
-import { type Noting, noteEvent } from "../events/clusterEvents.ts";
-import { type Followed, followedIn } from "../governance/parameters.ts";
+import { type ClusterEventContext, recordClusterEvent } from "../events/clusterEvents.ts";
+import { type GovernedParameters, readEffectiveParameters } from "../governance/parameters.ts";
 import type { parameterChanges } from "../governance/tables.ts";
 import { changeId, type reputation, type Worker, type workers } from "./schema.ts";
 
@@ -18,7 +18,7 @@ type Books = Pick<
   >,
   "workers" | "reputation" | "parameterChanges" | "now"
 > &
-  Noting;
+  ClusterEventContext;
 
 export type Judgement = {
   readonly job?: string;
@@ -32,20 +32,20 @@ export type Judgement = {
 
 /** How each event changes a score, before it is clamped to 0 to 1000. */
 const deltas = {
-  registered: (rules: Followed) => rules.REPUTATION_FIRST,
-  verified: (rules: Followed, score: number) =>
+  registered: (rules: GovernedParameters) => rules.REPUTATION_FIRST,
+  verified: (rules: GovernedParameters, score: number) =>
     Math.max(0, rules.REPUTATION_VERIFIED_LEAST - score),
   // Anyone can be a creator, and name a victim as provider. So a creator's word alone never lowers a score.
-  confirmed: (rules: Followed, _score: number, quality: number | null) =>
+  confirmed: (rules: GovernedParameters, _score: number, quality: number | null) =>
     gainedBy(rules, quality ?? 0),
-  rejected: (rules: Followed) => -rules.REPUTATION_LOST_REJECTED,
+  rejected: (rules: GovernedParameters) => -rules.REPUTATION_LOST_REJECTED,
   // A reported failure costs nothing: the job is retried at once, and may itself be at fault. Silence costs time.
   failed: () => 0,
-  abandoned: (rules: Followed) => -rules.REPUTATION_LOST_ABANDONED,
-  timedOut: (rules: Followed) => -rules.REPUTATION_LOST_TIMED_OUT,
+  abandoned: (rules: GovernedParameters) => -rules.REPUTATION_LOST_ABANDONED,
+  timedOut: (rules: GovernedParameters) => -rules.REPUTATION_LOST_TIMED_OUT,
 } as const;
 
-function gainedBy(rules: Followed, quality: number): number {
+function gainedBy(rules: GovernedParameters, quality: number): number {
   if (quality >= 90) return rules.REPUTATION_GAINED_QUALITY_90;
   if (quality >= 75) return rules.REPUTATION_GAINED_QUALITY_75;
   return quality >= 60 ? rules.REPUTATION_GAINED_QUALITY_60 : 0;
@@ -58,7 +58,7 @@ export function judge(c: Books, worker: Worker, judgement: Judgement): Worker {
   const { reason, job = null, earned } = judgement;
   const quality = judgement.reason === "confirmed" ? judgement.quality : null;
   const before = worker.reputation;
-  const delta = deltas[reason](followedIn(c.parameterChanges), before, quality);
+  const delta = deltas[reason](readEffectiveParameters(c.parameterChanges), before, quality);
   const score = Math.min(1000, Math.max(0, before + delta));
   const changes = worker.changes + 1;
   const judged = {
@@ -73,11 +73,17 @@ export function judge(c: Books, worker: Worker, judgement: Judgement): Worker {
   c.reputation.set(changeId(worker.address, changes), change);
   c.workers.set(worker.address, judged);
   const { address } = worker;
-  if (reason === "registered") noteEvent(c, "WorkerRegistered", { worker: address });
+  if (reason === "registered") recordClusterEvent(c, "WorkerRegistered", { worker: address });
   if (reason === "verified")
-    noteEvent(c, "WorkerVerified", { worker: address, by: worker.verifiedBy });
+    recordClusterEvent(c, "WorkerVerified", { worker: address, by: worker.verifiedBy });
   if (reason !== "registered" && score !== before) {
-    noteEvent(c, "ReputationUpdated", { worker: address, before, reputation: score, reason, job });
+    recordClusterEvent(c, "ReputationUpdated", {
+      worker: address,
+      before,
+      reputation: score,
+      reason,
+      job,
+    });
   }
   return judged;
 }

@@ -1,22 +1,22 @@
 /** Users, roles and permissions, as etcd manages them. */
-import { type Bytes, bytesOf, only, startingWith } from "../../store/bytes.ts";
+import { type Bytes, prefixInterval, singleKey, toBytes } from "../../store/bytes.ts";
 import type { Handler } from "../handlerTypes.ts";
 import type { Transaction } from "../transaction.ts";
 import { EtcdError } from "./errors.ts";
 import type { Message } from "./message.ts";
 import {
+  authRecordKey,
   enabledKey,
+  encodeRecord,
   isEnabled,
   type Permission,
   type Role,
-  recordKeyOf,
-  recordOf,
-  roleIn,
+  readRole,
+  readUser,
   rolePrefix,
   rootRole,
   secretKey,
   type User,
-  userIn,
   userPrefix,
 } from "./rights.ts";
 import * as schema from "./schema.ts";
@@ -24,24 +24,29 @@ import { handler } from "./storeHandlers.ts";
 
 const rootUser = "root";
 
-function userOf(transaction: Transaction, name: string): User {
-  const user = userIn(transaction.lookup, name);
+function requireUser(transaction: Transaction, name: string): User {
+  const user = readUser(transaction.lookup, name);
   if (user === null) throw new EtcdError("userNotFound");
   return user;
 }
 
-function roleOf(transaction: Transaction, name: string): Role {
-  const role = roleIn(transaction.lookup, name);
+function requireRole(transaction: Transaction, name: string): Role {
+  const role = readRole(transaction.lookup, name);
   if (role === null) throw new EtcdError("roleNotFound");
   return role;
 }
 
-function write(transaction: Transaction, prefix: Bytes, name: string, value: User | Role): void {
-  transaction.put("system", recordKeyOf(prefix, name), recordOf(value));
+function writeRecord(
+  transaction: Transaction,
+  prefix: Bytes,
+  name: string,
+  value: User | Role,
+): void {
+  transaction.put("system", authRecordKey(prefix, name), encodeRecord(value));
 }
 
 /** While permissions are enabled, somebody must remain who can change them. */
-function keepRoot(transaction: Transaction, isRoot: boolean): void {
+function protectRoot(transaction: Transaction, isRoot: boolean): void {
   if (isRoot && isEnabled(transaction.lookup)) throw new EtcdError("invalidManagement");
 }
 
@@ -50,135 +55,142 @@ function keepRoot(transaction: Transaction, isRoot: boolean): void {
  * loses the role or gets another password, all tokens become invalid. The members create a new secret for the next
  * ones.
  */
-function endTokensOfRoot(transaction: Transaction, { roles }: User): void {
-  if (roles.includes(rootRole)) transaction.delete("system", only(secretKey));
+function invalidateTokensIfRoot(transaction: Transaction, { roles }: User): void {
+  if (roles.includes(rootRole)) transaction.delete("system", singleKey(secretKey));
 }
 
 /** A request that only root may make, or anybody until permissions are enabled. */
-function management<Request>(
+function adminHandler<Request>(
   request: Message<Request>,
   run: (transaction: Transaction, request: Request) => void,
 ): Handler {
-  return handler(request, schema.headerResponse, (transaction, given) => {
+  return handler(request, schema.headerResponse, (transaction, decoded) => {
     transaction.rights.requireRoot();
-    run(transaction, given);
+    run(transaction, decoded);
     return {};
   });
 }
 
 export const authHandlers = {
-  "etcd/auth-enable": management(schema.emptyRequest, (transaction) => {
-    const root = userIn(transaction.lookup, rootUser);
+  "etcd/auth-enable": adminHandler(schema.emptyRequest, (transaction) => {
+    const root = readUser(transaction.lookup, rootUser);
     if (root === null) throw new EtcdError("rootUserNotExist");
     if (!root.roles.includes(rootRole)) throw new EtcdError("rootRoleNotExist");
     if (transaction.get("system", enabledKey) !== null) return;
-    transaction.put("system", enabledKey, bytesOf("1"));
+    transaction.put("system", enabledKey, toBytes("1"));
   }),
   /** Sent by a member that is about to issue the first token. Clients cannot request it. */
   "etcd/auth-secret": handler(
     schema.authSecretCommand,
     schema.headerResponse,
     (transaction, { secret }) => {
-      const isWanted = isEnabled(transaction.lookup) && transaction.lookup(secretKey) === null;
-      if (isWanted) transaction.put("system", secretKey, secret);
+      const needsSecret = isEnabled(transaction.lookup) && transaction.lookup(secretKey) === null;
+      if (needsSecret) transaction.put("system", secretKey, secret);
       return {};
     },
   ),
-  "etcd/auth-disable": management(schema.emptyRequest, (transaction) => {
-    transaction.delete("system", only(enabledKey));
-    // This also ends all tokens.
-    transaction.delete("system", only(secretKey));
+  "etcd/auth-disable": adminHandler(schema.emptyRequest, (transaction) => {
+    transaction.delete("system", singleKey(enabledKey));
+    // This also invalidates all tokens.
+    transaction.delete("system", singleKey(secretKey));
     if (isEnabled(transaction.lookup)) throw new EtcdError("keptEnabled");
   }),
-  "etcd/user-add": management(schema.userAddRequest, (transaction, { name, password, options }) => {
-    if (name === "") throw new EtcdError("userEmpty");
-    if (userIn(transaction.lookup, name) !== null) throw new EtcdError("userExists");
-    const isWithout = options?.no_password === true;
-    const since = transaction.place.index;
-    write(transaction, userPrefix, name, { password: isWithout ? "" : password, roles: [], since });
+  "etcd/user-add": adminHandler(
+    schema.userAddRequest,
+    (transaction, { name, password, options }) => {
+      if (name === "") throw new EtcdError("userEmpty");
+      if (readUser(transaction.lookup, name) !== null) throw new EtcdError("userExists");
+      const hasNoPassword = options?.no_password === true;
+      const since = transaction.place.index;
+      writeRecord(transaction, userPrefix, name, {
+        password: hasNoPassword ? "" : password,
+        roles: [],
+        since,
+      });
+    },
+  ),
+  "etcd/user-delete": adminHandler(schema.userNameRequest, (transaction, { name }) => {
+    protectRoot(transaction, name === rootUser);
+    invalidateTokensIfRoot(transaction, requireUser(transaction, name));
+    transaction.delete("system", singleKey(authRecordKey(userPrefix, name)));
   }),
-  "etcd/user-delete": management(schema.userNameRequest, (transaction, { name }) => {
-    keepRoot(transaction, name === rootUser);
-    endTokensOfRoot(transaction, userOf(transaction, name));
-    transaction.delete("system", only(recordKeyOf(userPrefix, name)));
-  }),
-  "etcd/user-password": management(
+  "etcd/user-password": adminHandler(
     schema.userPasswordRequest,
     (transaction, { name, password }) => {
-      const user = userOf(transaction, name);
-      endTokensOfRoot(transaction, user);
-      write(transaction, userPrefix, name, { ...user, password });
+      const user = requireUser(transaction, name);
+      invalidateTokensIfRoot(transaction, user);
+      writeRecord(transaction, userPrefix, name, { ...user, password });
     },
   ),
-  "etcd/user-grant-role": management(
+  "etcd/user-grant-role": adminHandler(
     schema.userGrantRoleRequest,
     (transaction, { user: name, role }) => {
-      const user = userOf(transaction, name);
+      const user = requireUser(transaction, name);
       // The `root` role exists without being created.
-      if (role !== rootRole) roleOf(transaction, role);
+      if (role !== rootRole) requireRole(transaction, role);
       const roles = [...new Set([...user.roles, role])].sort();
-      write(transaction, userPrefix, name, { ...user, roles });
+      writeRecord(transaction, userPrefix, name, { ...user, roles });
     },
   ),
-  "etcd/user-revoke-role": management(
+  "etcd/user-revoke-role": adminHandler(
     schema.userRevokeRoleRequest,
     (transaction, { name, role }) => {
-      keepRoot(transaction, name === rootUser && role === rootRole);
-      const user = userOf(transaction, name);
+      protectRoot(transaction, name === rootUser && role === rootRole);
+      const user = requireUser(transaction, name);
       const roles = user.roles.filter((each) => each !== role);
       if (roles.length === user.roles.length) throw new EtcdError("roleNotGranted");
-      if (role === rootRole) endTokensOfRoot(transaction, user);
-      write(transaction, userPrefix, name, { ...user, roles });
+      if (role === rootRole) invalidateTokensIfRoot(transaction, user);
+      writeRecord(transaction, userPrefix, name, { ...user, roles });
     },
   ),
-  "etcd/role-add": management(schema.roleAddRequest, (transaction, { name }) => {
+  "etcd/role-add": adminHandler(schema.roleAddRequest, (transaction, { name }) => {
     if (name === "") throw new EtcdError("roleEmpty");
-    if (roleIn(transaction.lookup, name) !== null) throw new EtcdError("roleExists");
-    write(transaction, rolePrefix, name, { permissions: [] });
+    if (readRole(transaction.lookup, name) !== null) throw new EtcdError("roleExists");
+    writeRecord(transaction, rolePrefix, name, { permissions: [] });
   }),
-  "etcd/role-delete": management(schema.roleRequest, (transaction, { role }) => {
-    keepRoot(transaction, role === rootRole);
-    roleOf(transaction, role);
-    transaction.delete("system", only(recordKeyOf(rolePrefix, role)));
-    for (const [name, user] of usersIn(transaction)) {
+  "etcd/role-delete": adminHandler(schema.roleRequest, (transaction, { role }) => {
+    protectRoot(transaction, role === rootRole);
+    requireRole(transaction, role);
+    transaction.delete("system", singleKey(authRecordKey(rolePrefix, role)));
+    for (const [name, user] of listUsers(transaction)) {
       if (!user.roles.includes(role)) continue;
       const roles = user.roles.filter((each) => each !== role);
-      write(transaction, userPrefix, name, { ...user, roles });
+      writeRecord(transaction, userPrefix, name, { ...user, roles });
     }
   }),
-  "etcd/role-grant-permission": management(
+  "etcd/role-grant-permission": adminHandler(
     schema.roleGrantPermissionRequest,
     (transaction, { name, perm }) => {
-      const { permissions } = roleOf(transaction, name);
+      const { permissions } = requireRole(transaction, name);
       if (perm === null) throw new EtcdError("invalidManagement");
       const { key, range_end, permType: type } = perm;
-      const others = permissions.filter((each) => !isOver(each, perm));
+      const others = permissions.filter((each) => !isSameRange(each, perm));
       const all = [...others, { type, key, range_end }];
-      write(transaction, rolePrefix, name, {
+      writeRecord(transaction, rolePrefix, name, {
         permissions: all.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key)),
       });
     },
   ),
-  "etcd/role-revoke-permission": management(
+  "etcd/role-revoke-permission": adminHandler(
     schema.roleRevokePermissionRequest,
     (transaction, { role, ...range }) => {
-      const { permissions } = roleOf(transaction, role);
-      const left = permissions.filter((each) => !isOver(each, range));
-      if (left.length === permissions.length) throw new EtcdError("permissionNotGranted");
-      write(transaction, rolePrefix, role, { permissions: left });
+      const { permissions } = requireRole(transaction, role);
+      const remaining = permissions.filter((each) => !isSameRange(each, range));
+      if (remaining.length === permissions.length) throw new EtcdError("permissionNotGranted");
+      writeRecord(transaction, rolePrefix, role, { permissions: remaining });
     },
   ),
 } as const satisfies Readonly<Record<string, Handler>>;
 
 type Range = Pick<Permission, "key" | "range_end">;
 
-function isOver(one: Range, other: Range): boolean {
+function isSameRange(one: Range, other: Range): boolean {
   return one.key === other.key && one.range_end === other.range_end;
 }
 
-function usersIn({ visit }: Transaction): readonly (readonly [name: string, user: User])[] {
+function listUsers({ visit }: Transaction): readonly (readonly [name: string, user: User])[] {
   const users: (readonly [string, User])[] = [];
-  visit("system", startingWith(userPrefix), ({ key, value }) => {
+  visit("system", prefixInterval(userPrefix), ({ key, value }) => {
     const name = JSON.parse(key.slice(userPrefix.length)) as string;
     return users.push([name, JSON.parse(value ?? "") as User]) > 0;
   });

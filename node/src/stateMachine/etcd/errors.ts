@@ -1,5 +1,5 @@
 /** etcd's errors, with the same texts, because clients compare them. */
-import { answerBytesMax, entryBytesMax, lookedAtMax, lookedAtPerSorted } from "../limits.ts";
+import { entryBytesMax, responseBytesMax, scannedKeysMax, sortedKeyWeight } from "../limits.ts";
 
 /** gRPC status codes. @see https://grpc.io/docs/guides/status-codes/ */
 export const codes = {
@@ -20,7 +20,7 @@ export const codes = {
 } as const;
 
 const mebibyte = 1_024 * 1_024;
-const answerExpected = `etcdserver: the answer is too large: expected at most ${entryBytesMax / mebibyte} MiB`;
+const responseTooLargeText = `etcdserver: the answer is too large: expected at most ${entryBytesMax / mebibyte} MiB`;
 
 export const errors = {
   emptyKey: ["etcdserver: key is not provided", codes.invalidArgument],
@@ -110,21 +110,21 @@ export const errors = {
     codes.invalidArgument,
   ],
   noMessage: ["the call ended before its message", codes.internal],
-  answerTooLarge: [
-    `${answerExpected}; read by range requests, outside of transactions`,
+  responseTooLarge: [
+    `${responseTooLargeText}; read by range requests, outside of transactions`,
     codes.resourceExhausted,
   ],
   deletedTooLarge: [
-    `${answerExpected} of deleted keys and values; delete fewer at a time, or without prev_kv`,
+    `${responseTooLargeText} of deleted keys and values; delete fewer at a time, or without prev_kv`,
     codes.resourceExhausted,
   ],
   /** Not in etcd. */
   tooManyKeys: [
-    `etcdserver: a transaction that writes may look at ${lookedAtMax} keys, by all its guards and ranges together, and sort ${lookedAtMax / lookedAtPerSorted}; read them in one that does not write, and guard what was read by its revision`,
+    `etcdserver: a transaction that writes may look at ${scannedKeysMax} keys, by all its guards and ranges together, and sort ${scannedKeysMax / sortedKeyWeight}; read them in one that does not write, and guard what was read by its revision`,
     codes.resourceExhausted,
   ],
   rangeTooLarge: [
-    `etcdserver: the answer is too large: expected at most ${answerBytesMax / mebibyte} MiB; ask for fewer keys at a time, by a limit`,
+    `etcdserver: the answer is too large: expected at most ${responseBytesMax / mebibyte} MiB; ask for fewer keys at a time, by a limit`,
     codes.resourceExhausted,
   ],
   unknownService: ["unknown service", codes.notFound],
@@ -156,7 +156,7 @@ export class EtcdError extends Error {
 }
 
 /** The status code for an error's text. If the text is not one of etcd's, the fault is internal. */
-export function codeOf(text: string): number {
+export function findStatusCode(text: string): number {
   return Object.values(errors).find(([known]) => known === text)?.[1] ?? codes.internal;
 }
 

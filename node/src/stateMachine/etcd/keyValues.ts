@@ -1,11 +1,11 @@
 /** Versions as etcd's `KeyValue`. A value that is in a file is read only when it is needed. */
-import { type Bytes, bytesOf, noBytes } from "../../store/bytes.ts";
+import { type Bytes, noBytes, toBytes } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
 import { StoredVersion, visitLoaded } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
 import type { KeyValue } from "./schema.ts";
 
-/** Before it is encoded, call `readValues`, or send it as a long answer. Otherwise its getter blocks on the disk. */
+/** Before it is encoded, call `readValues`, or send it as a large response. Otherwise its getter blocks on the disk. */
 export class StoredKeyValue implements KeyValue {
   readonly key: Bytes;
   readonly create_revision: number;
@@ -23,7 +23,7 @@ export class StoredKeyValue implements KeyValue {
     this.create_revision = stored.createRevision;
     this.mod_revision = stored.modRevision;
     this.version = stored.version;
-    this.lease = leaseIdOf(stored.lease);
+    this.lease = decodeLeaseId(stored.lease);
     this.stored = stored;
   }
 
@@ -34,7 +34,7 @@ export class StoredKeyValue implements KeyValue {
   }
 }
 
-export function keyValueOf(version: Version, keysOnly = false): KeyValue {
+export function toKeyValue(version: Version, keysOnly = false): KeyValue {
   if (!keysOnly && version instanceof StoredVersion) return new StoredKeyValue(version);
   const { key, createRevision, modRevision, lease } = version;
   return {
@@ -43,7 +43,7 @@ export function keyValueOf(version: Version, keysOnly = false): KeyValue {
     mod_revision: modRevision,
     version: version.version,
     value: (keysOnly ? null : version.value) ?? noBytes,
-    lease: leaseIdOf(lease),
+    lease: decodeLeaseId(lease),
   };
 }
 
@@ -54,17 +54,17 @@ export function measureKeyValue(kv: KeyValue): number {
 
 /** In a large store, each pass over a long list waits for scattered memory. So its size is kept. */
 const sizes = new WeakMap<readonly KeyValue[], number>();
-const notedLengthMin = 100;
+const cachedLengthMin = 100;
 
 /** @param bytes the result of `measureKeyValues`. The list must not change afterwards. */
-export function noteSize(kvs: readonly KeyValue[], bytes: number): void {
-  if (kvs.length >= notedLengthMin) sizes.set(kvs, bytes);
+export function cacheSize(kvs: readonly KeyValue[], bytes: number): void {
+  if (kvs.length >= cachedLengthMin) sizes.set(kvs, bytes);
 }
 
 /** The length of all keys and values, but at most `bytesMax`. */
 export function measureKeyValues(kvs: readonly KeyValue[], bytesMax: number): number {
-  const noted = sizes.get(kvs);
-  if (noted !== undefined) return Math.min(noted, bytesMax);
+  const cached = sizes.get(kvs);
+  if (cached !== undefined) return Math.min(cached, bytesMax);
   let bytes = 0;
   for (const kv of kvs) {
     bytes += measureKeyValue(kv);
@@ -77,7 +77,7 @@ export function isUnread(kv: KeyValue | null): kv is StoredKeyValue {
   return kv instanceof StoredKeyValue && kv.loaded === null;
 }
 
-/** Reads all values into memory. For answers of a few MiB at most. @throws ValueUnavailableError */
+/** Reads all values into memory. For responses of a few MiB at most. @throws ValueUnavailableError */
 export function* readValues(kvs: readonly (KeyValue | null)[]): Steps<void> {
   const unread = kvs.filter(isUnread);
   if (unread.length === 0) return;
@@ -94,16 +94,16 @@ export function* readValues(kvs: readonly (KeyValue | null)[]): Steps<void> {
 }
 
 /** @param lease 8 bytes, or empty */
-export function leaseIdOf(lease: Bytes): bigint {
+export function decodeLeaseId(lease: Bytes): bigint {
   if (lease === "") return 0n;
   let id = 0n;
   for (let at = 0; at < lease.length; at += 1) id = (id << 8n) | BigInt(lease.charCodeAt(at));
   return BigInt.asIntN(64, id);
 }
 
-export function leaseBytesOf(id: bigint): Bytes {
-  if (id === 0n) return bytesOf("");
+export function encodeLeaseId(id: bigint): Bytes {
+  if (id === 0n) return toBytes("");
   const bits = BigInt.asUintN(64, id);
   const bytes = Array.from({ length: 8 }, (_, at) => Number((bits >> BigInt(56 - 8 * at)) & 255n));
-  return bytesOf(String.fromCharCode(...bytes));
+  return toBytes(String.fromCharCode(...bytes));
 }

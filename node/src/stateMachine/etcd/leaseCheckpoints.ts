@@ -9,7 +9,7 @@
  * A leader of an earlier release renews leases without recording that. So a new leader uses the records only if the
  * checkpoint is from the term of the last command. Otherwise all leases count as renewed now.
  */
-import { type Bytes, bytesOf, only } from "../../store/bytes.ts";
+import { type Bytes, singleKey, toBytes } from "../../store/bytes.ts";
 import type { Transaction } from "../transaction.ts";
 import type { Lookup } from "./rights.ts";
 
@@ -21,7 +21,7 @@ const recordedAheadMs = 300_000;
 const longTtlMin = 60;
 
 /** Holds the three numbers of a `LeaseCheckpoint`, with spaces between them. */
-const checkpointKey = bytesOf("lease/checkpoint");
+const checkpointKey = toBytes("lease/checkpoint");
 const renewalPrefix = "lease/renewed/";
 
 export type LeaseCheckpoint = {
@@ -53,7 +53,7 @@ export function updateCheckpoint(transaction: Transaction): LeaseCheckpoint {
   const hasAllRenewals = stored !== null && (stored.term === term || stored.term === formerTerm);
   const allRenewedMs = hasAllRenewals ? stored.allRenewedMs : leaseTimeMs;
   if (isCheckpointDue(stored, { term, leaseTimeMs })) {
-    transaction.put("system", checkpointKey, bytesOf(`${term} ${leaseTimeMs} ${allRenewedMs}`));
+    transaction.put("system", checkpointKey, toBytes(`${term} ${leaseTimeMs} ${allRenewedMs}`));
   }
   return { term, leaseTimeMs, allRenewedMs };
 }
@@ -67,18 +67,18 @@ export function isCheckpointDue(
 
 /** Many long leases are never renewed, so a grant stores the time to the second. */
 export function recordGrant(transaction: Transaction, lease: Bytes): void {
-  record(transaction, lease, 0);
+  recordLeaseTime(transaction, lease, 0);
 }
 
 export function recordRenewal(transaction: Transaction, lease: Bytes): void {
-  record(transaction, lease, recordedAheadMs);
+  recordLeaseTime(transaction, lease, recordedAheadMs);
 }
 
-function record(transaction: Transaction, lease: Bytes, aheadMs: number): void {
+function recordLeaseTime(transaction: Transaction, lease: Bytes, aheadMs: number): void {
   const { leaseTimeMs } = updateCheckpoint(transaction);
   if (isRenewalRecorded(transaction.lookup, lease, leaseTimeMs)) return;
   const renewedMs = (Math.floor(leaseTimeMs / 1_000) + 1) * 1_000 + aheadMs;
-  transaction.put("system", renewalKeyOf(lease), bytesOf(String(renewedMs)));
+  transaction.put("system", renewalKey(lease), toBytes(String(renewedMs)));
 }
 
 /** Whether a later leader would honour a renewal at this lease time. */
@@ -87,7 +87,7 @@ export function isRenewalRecorded(lookup: Lookup, lease: Bytes, leaseTimeMs: num
 }
 
 export function forgetRenewal(transaction: Transaction, lease: Bytes): void {
-  transaction.delete("system", only(renewalKeyOf(lease)));
+  transaction.delete("system", singleKey(renewalKey(lease)));
 }
 
 /**
@@ -106,9 +106,9 @@ export function readRemainingMs(
 }
 
 function readRenewal(lookup: Lookup, lease: Bytes): number {
-  return Number(lookup(renewalKeyOf(lease)) ?? 0);
+  return Number(lookup(renewalKey(lease)) ?? 0);
 }
 
-function renewalKeyOf(lease: Bytes): Bytes {
-  return bytesOf(renewalPrefix + lease);
+function renewalKey(lease: Bytes): Bytes {
+  return toBytes(renewalPrefix + lease);
 }

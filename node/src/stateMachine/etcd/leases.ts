@@ -3,8 +3,8 @@
  *
  * Their time is counted elsewhere: in the leader's runtime, by its own clock. See also leaseCheckpoints.ts.
  */
-import { after, type Bytes, bytesOf, only, startingWith } from "../../store/bytes.ts";
-import { type Keyspace, pageOfKeys } from "../../store/keyspace.ts";
+import { type Bytes, keyAfter, prefixInterval, singleKey, toBytes } from "../../store/bytes.ts";
+import { type Keyspace, readKeyPage } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Transaction } from "../transaction.ts";
 import { EtcdError } from "./errors.ts";
@@ -16,33 +16,33 @@ import {
   recordRenewal,
   updateCheckpoint,
 } from "./leaseCheckpoints.ts";
-import { everything } from "./rights.ts";
+import { allRights } from "./rights.ts";
 
 /** The prefix of all records about leases. */
-export const leasePrefix = bytesOf("lease/");
-const recordPrefix = bytesOf("lease/record/");
+export const leasePrefix = toBytes("lease/");
+const recordPrefix = toBytes("lease/record/");
 const keyPrefix = "lease/key/";
 
-export const allLeases = startingWith(recordPrefix);
+export const allLeases = prefixInterval(recordPrefix);
 
-export function recordKeyOf(lease: Bytes): Bytes {
-  return bytesOf(recordPrefix + lease);
+export function leaseRecordKey(lease: Bytes): Bytes {
+  return toBytes(recordPrefix + lease);
 }
 
 /** The lease of a key in `allLeases`. */
-export function leaseIn(recordKey: Bytes): Bytes {
-  return bytesOf(recordKey.slice(recordPrefix.length));
+export function parseLeaseKey(recordKey: Bytes): Bytes {
+  return toBytes(recordKey.slice(recordPrefix.length));
 }
 
 /** Visits the keys attached to a lease in order, until `visit` returns false. */
-export function visitKeysOn(
+export function visitLeaseKeys(
   { visitInSteps }: Transaction,
   lease: Bytes,
   visit: (key: Bytes) => boolean,
 ): Steps<void> {
   const { length } = keyPrefix + lease;
-  return visitInSteps("system", attachmentsOf(lease), ({ key }) =>
-    visit(bytesOf(key.slice(length))),
+  return visitInSteps("system", attachmentRange(lease), ({ key }) =>
+    visit(toBytes(key.slice(length))),
   );
 }
 
@@ -52,11 +52,11 @@ export function visitKeysOn(
  *
  * @throws EtcdError permissionDenied
  */
-export function* requireAllOn(transaction: Transaction, lease: Bytes): Steps<void> {
+export function* requireWriteOnLeaseKeys(transaction: Transaction, lease: Bytes): Steps<void> {
   const { rights } = transaction;
-  if (rights === everything) return;
+  if (rights === allRights) return;
   const ends: { first?: Bytes; last?: Bytes } = {};
-  yield* visitKeysOn(transaction, lease, (key) => {
+  yield* visitLeaseKeys(transaction, lease, (key) => {
     ends.first ??= key;
     ends.last = key;
     return true;
@@ -64,57 +64,61 @@ export function* requireAllOn(transaction: Transaction, lease: Bytes): Steps<voi
   if (ends.first === undefined || ends.last === undefined) return;
   try {
     // Usually one interval that the caller may write covers all keys, so that thousands of them need no check each.
-    rights.requireWrite({ from: ends.first, to: after(ends.last) });
+    rights.requireWrite({ from: ends.first, to: keyAfter(ends.last) });
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    yield* visitKeysOn(transaction, lease, (key) => {
-      rights.requireWrite(only(key));
+    yield* visitLeaseKeys(transaction, lease, (key) => {
+      rights.requireWrite(singleKey(key));
       return true;
     });
   }
 }
 
-function attachmentsOf(lease: Bytes) {
-  return startingWith(bytesOf(keyPrefix + lease));
+function attachmentRange(lease: Bytes) {
+  return prefixInterval(toBytes(keyPrefix + lease));
 }
 
 /** The keys attached to a lease at a revision of the system's keys; null if they are too many for one step. */
-export function listFewKeysOn(system: Keyspace, lease: Bytes, revision: number): Bytes[] | null {
+export function listLeaseKeysIfFew(
+  system: Keyspace,
+  lease: Bytes,
+  revision: number,
+): Bytes[] | null {
   const { length } = keyPrefix + lease;
-  const { versions, rest } = pageOfKeys(system, attachmentsOf(lease), revision);
-  return rest === null ? versions.map(({ key }) => bytesOf(key.slice(length))) : null;
+  const { versions, rest } = readKeyPage(system, attachmentRange(lease), revision);
+  return rest === null ? versions.map(({ key }) => toBytes(key.slice(length))) : null;
 }
 
 export function attach({ put }: Transaction, lease: Bytes, key: Bytes): void {
-  put("system", bytesOf(keyPrefix + lease + key), bytesOf(""));
+  put("system", toBytes(keyPrefix + lease + key), toBytes(""));
 }
 
 export function detach(transaction: Transaction, lease: Bytes, key: Bytes): void {
   if (lease === "") return;
-  transaction.delete("system", only(bytesOf(keyPrefix + lease + key)));
+  transaction.delete("system", singleKey(toBytes(keyPrefix + lease + key)));
 }
 
 /** The record of a lease that has ended, and still has keys to delete. Other records hold the lease's seconds. */
-export const ended = bytesOf("0");
+export const endedLease = toBytes("0");
 
 /** Also true while the keys of an ended lease are deleted. */
-export function isKnown({ get }: Transaction, lease: Bytes): boolean {
-  return get("system", recordKeyOf(lease)) !== null;
+export function leaseExists({ get }: Transaction, lease: Bytes): boolean {
+  return get("system", leaseRecordKey(lease)) !== null;
 }
 
 export function isGranted({ get }: Transaction, lease: Bytes): boolean {
-  return (get("system", recordKeyOf(lease))?.value ?? ended) !== ended;
+  return (get("system", leaseRecordKey(lease))?.value ?? endedLease) !== endedLease;
 }
 
 /** @param ttl in seconds */
 export function grant(transaction: Transaction, lease: Bytes, ttl: number): void {
-  transaction.put("system", recordKeyOf(lease), bytesOf(String(ttl)));
+  transaction.put("system", leaseRecordKey(lease), toBytes(String(ttl)));
   // The leader may still count the time of an earlier lease with this id.
   transaction.leaseTimes.renew(lease, ttl);
   if (isLong(ttl)) recordGrant(transaction, lease);
 }
 
-/** Starts the lease's time again. @param ttl in seconds */
+/** Restarts the lease's timer. @param ttl in seconds */
 export function renew(transaction: Transaction, lease: Bytes, ttl: number): void {
   transaction.leaseTimes.renew(lease, ttl);
   if (isLong(ttl)) recordRenewal(transaction, lease);
@@ -126,7 +130,7 @@ const leaseBytes = 8;
 /** Records the renewals that the leader has made without an entry. @param leases their ids, one after the other */
 export function recordRenewals(transaction: Transaction, leases: string): void {
   for (let at = 0; at < leases.length; at += leaseBytes) {
-    const lease = bytesOf(leases.slice(at, at + leaseBytes));
+    const lease = toBytes(leases.slice(at, at + leaseBytes));
     if (isGranted(transaction, lease)) recordRenewal(transaction, lease);
   }
 }
@@ -146,34 +150,34 @@ const revokedAtOnce = 200;
 
 /**
  * Deletes all keys of a lease in one revision. If there are too many, it deletes only the first ones. The lease then
- * stays as `ended`, so that nobody can renew it, and every leader revokes it again.
+ * stays as `endedLease`, so that nobody can renew it, and every leader revokes it again.
  *
  * @returns whether keys are left
  */
 export function* revoke(transaction: Transaction, lease: Bytes): Steps<boolean> {
   const keys: Bytes[] = [];
   let bytes = 0;
-  const areFew = () =>
+  const isWithinLimit = () =>
     keys.length <= 1 || (bytes <= revokedMax.bytes && keys.length <= revokedMax.keys);
-  yield* visitKeysOn(transaction, lease, (key) => {
+  yield* visitLeaseKeys(transaction, lease, (key) => {
     keys.push(key);
     bytes += key.length;
-    return areFew();
+    return isWithinLimit();
   });
-  const next = areFew() ? undefined : keys.pop();
+  const next = isWithinLimit() ? undefined : keys.pop();
   for (const [at, key] of keys.entries()) {
     if (at % revokedAtOnce === revokedAtOnce - 1) yield;
-    transaction.delete("data", only(key));
+    transaction.delete("data", singleKey(key));
   }
-  const { from, to } = attachmentsOf(lease);
+  const { from, to } = attachmentRange(lease);
   if (next !== undefined) {
-    yield* transaction.deleteInSteps("system", { from, to: bytesOf(keyPrefix + lease + next) });
-    transaction.put("system", recordKeyOf(lease), ended);
+    yield* transaction.deleteInSteps("system", { from, to: toBytes(keyPrefix + lease + next) });
+    transaction.put("system", leaseRecordKey(lease), endedLease);
     transaction.leaseTimes.renew(lease, 0);
     return true;
   }
   yield* transaction.deleteInSteps("system", { from, to });
-  transaction.delete("system", only(recordKeyOf(lease)));
+  transaction.delete("system", singleKey(leaseRecordKey(lease)));
   forgetRenewal(transaction, lease);
   transaction.leaseTimes.noteRevoked(lease);
   return false;

@@ -66,18 +66,18 @@ function field<Value>(
   type: Field["type"],
   { repeated = false, optional = false }: Partial<Pick<Field, "repeated" | "optional">> = {},
 ): Typed<Value> {
-  const initial = repeated ? none : optional ? null : initialOf(type);
-  return { number, type, kind: kindOf(type), repeated, optional, initial };
+  const initial = repeated ? none : optional ? null : defaultValue(type);
+  return { number, type, kind: fieldKind(type), repeated, optional, initial };
 }
 
-function kindOf(type: Field["type"]): Field["kind"] {
+function fieldKind(type: Field["type"]): Field["kind"] {
   if (typeof type === "string") return type;
   return typeof type === "function" ? "message" : "enumeration";
 }
 
 const none = Object.freeze([]);
 
-function initialOf(type: Field["type"]): unknown {
+function defaultValue(type: Field["type"]): unknown {
   if (typeof type === "function") return null;
   if (typeof type !== "string") return type[0];
   return { bytes: "", string: "", bool: false, uint32: 0, int: 0, int64: 0n, uint64: 0n }[type];
@@ -93,9 +93,9 @@ export const int64 = (number: number) => field<bigint>(number, "int64");
 export const uint64 = (number: number) => field<bigint>(number, "uint64");
 export const oneOf = <const Of extends Names>(number: number, names: Of) =>
   field<Of[number]>(number, names);
-export const part = <Value>(number: number, schema: () => Message<Value>) =>
+export const nested = <Value>(number: number, schema: () => Message<Value>) =>
   field<Value | null>(number, schema, { optional: true });
-export const parts = <Value>(number: number, schema: () => Message<Value>) =>
+export const repeatedNested = <Value>(number: number, schema: () => Message<Value>) =>
   field<readonly Value[]>(number, schema, { repeated: true });
 export const list = <Of extends Scalar>(number: number, scalar: Of) =>
   field<readonly ScalarValues[Of][]>(number, scalar, { repeated: true });
@@ -106,7 +106,7 @@ export const choice = <Of extends Scalar>(number: number, scalar: Of) =>
   field<ScalarValues[Of] | null>(number, scalar, { optional: true });
 
 /** Converts 64 bits to an `int`. Limits, revisions and times beyond 2^53 all mean the same. */
-export function intOf(bits: bigint): number {
+export function clampToInt(bits: bigint): number {
   const { MIN_SAFE_INTEGER: min, MAX_SAFE_INTEGER: max } = Number;
   return Math.min(Math.max(Number(bits), min), max);
 }
@@ -123,10 +123,10 @@ export function checkDepth(depth: number): void {
 }
 
 /** A message with the given fields, and defaults for the others. */
-export function create<Value>({ empty }: Message<Value>, given: Partial<Value>): Value {
+export function create<Value>({ empty }: Message<Value>, fields: Partial<Value>): Value {
   const value: Record<string, unknown> = { ...empty };
-  for (const name in given) {
-    if (given[name] !== undefined && name in empty) value[name] = given[name];
+  for (const name in fields) {
+    if (fields[name] !== undefined && name in empty) value[name] = fields[name];
   }
   return value as Value;
 }

@@ -1,13 +1,13 @@
 /** Reads keys like etcd's Range. */
-import { type Bytes, type Interval, only } from "../../store/bytes.ts";
+import { type Bytes, type Interval, singleKey } from "../../store/bytes.ts";
 import { countSomeKeys } from "../../store/keyCount.ts";
-import { isKept, type Keyspace, pageOfKeys } from "../../store/keyspace.ts";
+import { isKept, type Keyspace, readKeyPage } from "../../store/keyspace.ts";
 import { type Steps, sortSteps } from "../../store/steps.ts";
-import { ValueUnavailableError, valueBytesOf } from "../../store/storedValues.ts";
+import { ValueUnavailableError, valueSize } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
-import { answerBytesMax, numbersBytes } from "../limits.ts";
+import { numbersBytes, responseBytesMax } from "../limits.ts";
 import { EtcdError } from "./errors.ts";
-import { keyValueOf, measureKeyValue, noteSize, readValues } from "./keyValues.ts";
+import { cacheSize, measureKeyValue, readValues, toKeyValue } from "./keyValues.ts";
 import { create } from "./message.ts";
 import {
   header,
@@ -17,10 +17,10 @@ import {
   rangeResponse,
 } from "./schema.ts";
 import { sortByValue } from "./sortByValue.ts";
-import { visibleIn } from "./visibleKeys.ts";
+import { visibleIntervals } from "./visibleKeys.ts";
 
 /** The keys at one revision. */
-export type Reading = {
+export type ReadView = {
   readonly data: Keyspace;
   /** The newest revision that may be read. */
   readonly revision: number;
@@ -28,19 +28,19 @@ export type Reading = {
 };
 
 /** Without an end: one key. With an end of one zero byte: all keys from `key` on. */
-export function intervalOf(key: Bytes, end: Bytes): Interval {
-  if (end === "") return only(key);
+export function toInterval(key: Bytes, end: Bytes): Interval {
+  if (end === "") return singleKey(key);
   return { from: key, to: end === "\0" ? null : end };
 }
 
 /** @throws EtcdError compacted, futureRevision, emptyKey, rangeTooLarge */
-export function* range(reading: Reading, request: RangeRequest): Steps<RangeResponse> {
+export function* range(reading: ReadView, request: RangeRequest): Steps<RangeResponse> {
   const { key, range_end, limit, keys_only } = request;
   if (key === "") throw new EtcdError("emptyKey");
-  const revision = revisionFor(reading, request.revision);
+  const revision = resolveRevision(reading, request.revision);
   const selection = createSelection(request, reading.data);
   let count = 0;
-  for (const part of visibleIn(intervalOf(key, range_end))) {
+  for (const part of visibleIntervals(toInterval(key, range_end))) {
     let rest: Interval | null = part;
     while (rest !== null) {
       if (!isKept(reading.data, revision)) throw new EtcdError("compacted");
@@ -50,7 +50,7 @@ export function* range(reading: Reading, request: RangeRequest): Steps<RangeResp
         count += counted.count;
         rest = counted.rest;
       } else {
-        const page = pageOfKeys(reading.data, rest, revision, wanted);
+        const page = readKeyPage(reading.data, rest, revision, wanted);
         count += page.versions.length;
         selection.add(page.versions);
         rest = page.rest;
@@ -59,7 +59,7 @@ export function* range(reading: Reading, request: RangeRequest): Steps<RangeResp
     }
   }
   try {
-    const kvs = yield* readShown(yield* selection.shown(), keys_only);
+    const kvs = yield* readSelected(yield* selection.shown(), keys_only);
     return create(rangeResponse, {
       header: create(header, { revision: reading.revision }),
       kvs,
@@ -73,22 +73,23 @@ export function* range(reading: Reading, request: RangeRequest): Steps<RangeResp
   }
 }
 
-function* readShown(shown: readonly Version[], keysOnly: boolean): Steps<KeyValue[]> {
+function* readSelected(selected: readonly Version[], keysOnly: boolean): Steps<KeyValue[]> {
   const kvs: KeyValue[] = [];
   let bytes = 0;
-  for (const version of shown) {
-    const kv = keyValueOf(version, keysOnly);
+  for (const version of selected) {
+    const kv = toKeyValue(version, keysOnly);
     bytes += measureKeyValue(kv);
-    if (kvs.push(kv) * numbersBytes + bytes > answerBytesMax) throw new EtcdError("rangeTooLarge");
+    if (kvs.push(kv) * numbersBytes + bytes > responseBytesMax)
+      throw new EtcdError("rangeTooLarge");
     if (kvs.length % keysAtOnce === 0) yield;
   }
-  noteSize(kvs, bytes);
-  if (bytes < largeAnswerBytes) yield* readValues(kvs);
+  cacheSize(kvs, bytes);
+  if (bytes < largeResponseBytes) yield* readValues(kvs);
   return kvs;
 }
 
-/** An answer with less is encoded at once. A larger one reads its values while it is sent. */
-export const largeAnswerBytes = 1_048_576;
+/** A smaller response is encoded at once. A larger one reads its values while it is sent. */
+export const largeResponseBytes = 1_048_576;
 
 /** Takes about 0.1 ms. */
 const keysAtOnce = 500;
@@ -102,51 +103,51 @@ const keptInOrderMax = 1_000;
 export function sortsAll(request: RangeRequest): boolean {
   const { limit, count_only } = request;
   const isShort = limit > 0 && limit <= keptInOrderMax;
-  return !count_only && !isShort && orderOf(request) !== null;
+  return !count_only && !isShort && createComparator(request) !== null;
 }
 
-/** Selects which of the found keys are in the answer. */
+/** Selects which of the found keys are in the response. */
 function createSelection(request: RangeRequest, { fileBytes }: Keyspace) {
   const { limit, count_only, keys_only } = request;
-  const order = orderOf(request);
+  const order = createComparator(request);
   const filter = isFiltered(request);
-  const shownMax = limit > 0 ? limit : Number.POSITIVE_INFINITY;
+  const selectedMax = limit > 0 ? limit : Number.POSITIVE_INFINITY;
   const isByValue = request.sort_target === "VALUE" && fileBytes > 0;
-  const isShort = shownMax <= keptInOrderMax && !isByValue;
+  const isShort = selectedMax <= keptInOrderMax && !isByValue;
   const found: Version[] = [];
   let [passed, bytes] = [0, 0];
 
   function requireRoom(version: Version): void {
-    bytes += numbersBytes + version.key.length + (keys_only ? 0 : valueBytesOf(version));
-    if (bytes > answerBytesMax) throw new EtcdError("rangeTooLarge");
+    bytes += numbersBytes + version.key.length + (keys_only ? 0 : valueSize(version));
+    if (bytes > responseBytesMax) throw new EtcdError("rangeTooLarge");
   }
 
-  function take(version: Version): void {
-    if (order !== null && isShort) insertInOrder(found, version, { order, countMax: shownMax });
-    else if (order !== null || found.length < shownMax) found.push(version);
-    // Without a limit, this key is in the answer whatever else is found.
+  function select(version: Version): void {
+    if (order !== null && isShort) insertInOrder(found, version, { order, countMax: selectedMax });
+    else if (order !== null || found.length < selectedMax) found.push(version);
+    // Without a limit, this key is in the response whatever else is found.
     if (limit <= 0) requireRoom(version);
   }
 
   return {
     passed: () => passed,
-    /** How many more keys can change the answer. One key beyond the limit decides `more`. */
+    /** How many more keys can change the response. One key beyond the limit decides `more`. */
     wanted(): number {
-      if (count_only || (order === null && passed > shownMax)) return 0;
-      return order === null && !filter ? shownMax + 1 - passed : Number.POSITIVE_INFINITY;
+      if (count_only || (order === null && passed > selectedMax)) return 0;
+      return order === null && !filter ? selectedMax + 1 - passed : Number.POSITIVE_INFINITY;
     },
     add(versions: readonly Version[]): void {
       for (const version of versions) {
-        if (filter && !passes(version, request)) continue;
+        if (filter && !passesFilter(version, request)) continue;
         passed += 1;
-        take(version);
+        select(version);
       }
     },
     *shown(): Steps<readonly Version[]> {
       let sorted: readonly Version[] = found;
-      if (isByValue) sorted = yield* sortByValue(found, signOf(request));
+      if (isByValue) sorted = yield* sortByValue(found, sortSign(request));
       else if (order !== null && !isShort) sorted = yield* sortSteps(found, order);
-      return sorted.slice(0, shownMax);
+      return sorted.slice(0, selectedMax);
     },
   };
 }
@@ -174,7 +175,7 @@ function insertInOrder(
 }
 
 /** @param requested 0 for the newest */
-export function revisionFor({ revision, compacted }: Reading, requested: number): number {
+export function resolveRevision({ revision, compacted }: ReadView, requested: number): number {
   if (requested > revision) throw new EtcdError("futureRevision");
   if (requested <= 0) return revision;
   if (requested < compacted) throw new EtcdError("compacted");
@@ -187,7 +188,7 @@ function isFiltered(request: RangeRequest): boolean {
   return bounds.some((bound) => bound !== 0);
 }
 
-function passes({ modRevision, createRevision }: Version, request: RangeRequest): boolean {
+function passesFilter({ modRevision, createRevision }: Version, request: RangeRequest): boolean {
   const isWithin = (revision: number, min: number, max: number) =>
     revision >= min && (max === 0 || revision <= max);
   return (
@@ -206,11 +207,11 @@ const sortedBy = {
 } as const;
 
 /** @returns null when the keys' own order is right */
-function orderOf(request: RangeRequest): Order | null {
+function createComparator(request: RangeRequest): Order | null {
   const { sort_order, sort_target } = request;
   if (sort_target === "KEY" && sort_order !== "DESCEND") return null;
   const by = sortedBy[sort_target];
-  const sign = signOf(request);
+  const sign = sortSign(request);
   return (a: Version, b: Version): number => {
     const [first, second] = [by(a), by(b)];
     if (first === second) return 0;
@@ -218,6 +219,6 @@ function orderOf(request: RangeRequest): Order | null {
   };
 }
 
-function signOf({ sort_order }: RangeRequest): number {
+function sortSign({ sort_order }: RangeRequest): number {
   return sort_order === "DESCEND" ? -1 : 1;
 }

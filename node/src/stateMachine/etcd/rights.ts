@@ -3,7 +3,7 @@
  *
  * Until permissions are enabled, everybody may do everything. A user with the role `root` always may.
  */
-import { type Bytes, bytesOf, type Interval } from "../../store/bytes.ts";
+import { type Bytes, type Interval, toBytes } from "../../store/bytes.ts";
 import { versionAt } from "../../store/keyspace.ts";
 import type { Store } from "../../store/store.ts";
 import { EtcdError } from "./errors.ts";
@@ -46,73 +46,73 @@ export const ownApp = "members/app";
 export const ownAppPrefix = `/${ownApp}/`;
 const ownAppPermission: Permission = {
   type: "READWRITE",
-  key: bytesOf(ownAppPrefix),
+  key: toBytes(ownAppPrefix),
   // "0" follows "/".
-  range_end: bytesOf(`/${ownApp}0`),
+  range_end: toBytes(`/${ownApp}0`),
 };
-export const enabledKey = bytesOf("auth/enabled");
+export const enabledKey = toBytes("auth/enabled");
 /** Signs tokens: 32 random bytes, created with the first token. */
-export const secretKey = bytesOf("auth/secret");
-export const userPrefix = bytesOf("auth/user/");
-export const rolePrefix = bytesOf("auth/role/");
-/** Not a prefix in any store: roles given by the contract are never stored, because the contract may take them back. */
-const givenPrefix = bytesOf("auth/given/");
-const rootKey = bytesOf(userPrefix + JSON.stringify(rootRole));
+export const secretKey = toBytes("auth/secret");
+export const userPrefix = toBytes("auth/user/");
+export const rolePrefix = toBytes("auth/role/");
+/** Not a prefix in any store: roles given by the contract are never stored, because the contract may revoke them. */
+const contractRolesPrefix = toBytes("auth/given/");
+const rootKey = toBytes(userPrefix + JSON.stringify(rootRole));
 
 export const isEnabled = (lookup: Lookup): boolean => lookup(enabledKey) !== null;
 
 /** Permissions that are set outside of the store. */
-export type Outside = {
+export type ExternalAuth = {
   /**
    * The hash of the root password in the members' measured configuration. It enables permissions from the first call
-   * on, until the store has a user `root` itself. If it is empty, no password fits. If it is null, everybody may do
+   * on, until the store has a user `root` itself. If it is empty, no password matches. If it is null, everybody may do
    * everything until permissions are enabled.
    */
   readonly rootPassword?: string | null;
-  /** Roles that the contract gives, as this node reads it now. Names are in the form of `nameOf`. */
+  /** Roles that the contract gives, as this node reads it now. Names are in the form that `normalizeName` returns. */
   readonly contractRoles?: (name: string) => readonly string[];
 };
 
 /** Reads permissions from the store, together with those set outside of it. */
-export function withOutside(
+export function withExternalAuth(
   lookup: Lookup,
-  { rootPassword = null, contractRoles = () => [] }: Outside,
+  { rootPassword = null, contractRoles = () => [] }: ExternalAuth,
 ): Lookup {
   return (key) => {
-    if (key.startsWith(givenPrefix)) {
-      const roles = contractRoles(parseJson(key.slice(givenPrefix.length)) as string);
-      return roles.length === 0 ? null : bytesOf(asciiJson(roles));
+    if (key.startsWith(contractRolesPrefix)) {
+      const roles = contractRoles(parseJson(key.slice(contractRolesPrefix.length)) as string);
+      return roles.length === 0 ? null : toBytes(asciiJson(roles));
     }
-    const held = lookup(key);
-    if (held !== null || rootPassword === null) return held;
-    if (key === enabledKey) return bytesOf("1");
-    return key === rootKey ? recordOf({ password: rootPassword, roles: [rootRole] }) : null;
+    const stored = lookup(key);
+    if (stored !== null || rootPassword === null) return stored;
+    if (key === enabledKey) return toBytes("1");
+    return key === rootKey ? encodeRecord({ password: rootPassword, roles: [rootRole] }) : null;
   };
 }
 
 /** Reads the store as it was at `revision` of the system's keys. */
-export function lookupIn({ system }: Store, revision: number): Lookup {
+export function createLookup({ system }: Store, revision: number): Lookup {
   return (key) => versionAt(system, key, revision)?.value ?? null;
 }
 
-export function userIn(lookup: Lookup, name: string): User | null {
-  return recordIn<User>(lookup, userPrefix, name);
+export function readUser(lookup: Lookup, name: string): User | null {
+  return readRecord<User>(lookup, userPrefix, name);
 }
 
-export function roleIn(lookup: Lookup, name: string): Role | null {
-  return recordIn<Role>(lookup, rolePrefix, name);
+export function readRole(lookup: Lookup, name: string): Role | null {
+  return readRecord<Role>(lookup, rolePrefix, name);
 }
 
-function recordIn<Record>(lookup: Lookup, prefix: Bytes, name: string): Record | null {
-  const held = lookup(recordKeyOf(prefix, name));
-  return held === null ? null : (parseJson(held) as Record);
+function readRecord<Record>(lookup: Lookup, prefix: Bytes, name: string): Record | null {
+  const stored = lookup(authRecordKey(prefix, name));
+  return stored === null ? null : (parseJson(stored) as Record);
 }
 
 /**
  * Remembers the results of a pure function for some short texts. Every call with a token needs the same few keys and
- * records, and making them anew costs as much as a third of a put.
+ * records, and recomputing them costs as much as a third of a put.
  */
-function remembering<Result>(compute: (text: string) => Result): (text: string) => Result {
+function memoize<Result>(compute: (text: string) => Result): (text: string) => Result {
   const results = new Map<string, Result>();
   return (text) => {
     const known = results.get(text);
@@ -125,29 +125,29 @@ function remembering<Result>(compute: (text: string) => Result): (text: string) 
 }
 
 /** Callers share the results, and must not change them. */
-const parseJson = remembering((text): unknown => JSON.parse(text));
-const encodedName = remembering((name) => asciiJson(nameOf(name)));
+const parseJson = memoize((text): unknown => JSON.parse(text));
+const encodedName = memoize((name) => asciiJson(normalizeName(name)));
 
 /** All roles of a user, from the store and the contract; null if there is no such user. */
-export function rolesOf(lookup: Lookup, name: string): readonly string[] | null {
-  const user = userIn(lookup, name);
-  const given = parseJson(givenTo(lookup, name)) as readonly string[];
-  const exists = user !== null || given.length > 0 || name === ownApp;
-  return exists ? [...(user?.roles ?? []), ...given] : null;
+export function readRoles(lookup: Lookup, name: string): readonly string[] | null {
+  const user = readUser(lookup, name);
+  const granted = parseJson(readContractRoles(lookup, name)) as readonly string[];
+  const exists = user !== null || granted.length > 0 || name === ownApp;
+  return exists ? [...(user?.roles ?? []), ...granted] : null;
 }
 
 /** The roles that the contract gives, as text that can be compared for changes. */
-export function givenTo(lookup: Lookup, name: string): string {
-  return lookup(recordKeyOf(givenPrefix, name)) ?? "[]";
+export function readContractRoles(lookup: Lookup, name: string): string {
+  return lookup(authRecordKey(contractRolesPrefix, name)) ?? "[]";
 }
 
 /** Names may contain any text. As ASCII JSON they can be used in keys. */
-export function recordKeyOf(prefix: Bytes, name: string): Bytes {
-  return bytesOf(prefix + encodedName(name));
+export function authRecordKey(prefix: Bytes, name: string): Bytes {
+  return toBytes(prefix + encodedName(name));
 }
 
 /** Normalises a name: upper and lower case are the same in a wallet's address. */
-export function nameOf(name: string): string {
+export function normalizeName(name: string): string {
   return isWallet(name) ? name.toLowerCase() : name;
 }
 
@@ -156,7 +156,7 @@ function isWallet(name: string): boolean {
 }
 
 /** Wallets sign for themselves, and workloads (`appId/composeHash`) have quotes. Nobody else can vouch for them. */
-export function provesItself(name: string): boolean {
+export function isSelfAuthenticating(name: string): boolean {
   return isWallet(name) || isWorkload(name);
 }
 
@@ -164,8 +164,8 @@ export function isWorkload(name: string): boolean {
   return name === ownApp || /^[0-9a-f]{40}\/[0-9a-f]{64}$/i.test(name);
 }
 
-export function recordOf(value: User | Role): Bytes {
-  return bytesOf(asciiJson(value));
+export function encodeRecord(value: User | Role): Bytes {
+  return toBytes(asciiJson(value));
 }
 
 function asciiJson(value: unknown): string {
@@ -176,7 +176,7 @@ function asciiJson(value: unknown): string {
 }
 
 const allowed = (): void => undefined;
-export const everything: Rights = {
+export const allRights: Rights = {
   requireRead: allowed,
   requireWrite: allowed,
   requireRoot: allowed,
@@ -185,20 +185,20 @@ export const everything: Rights = {
 
 /** @param caller the user's name from the token or certificate; null if there is none */
 export function rightsOf(lookup: Lookup, caller: string | null): Rights {
-  if (!isEnabled(lookup)) return everything;
-  const roles = caller === null ? null : rolesOf(lookup, caller);
+  if (!isEnabled(lookup)) return allRights;
+  const roles = caller === null ? null : readRoles(lookup, caller);
   if (roles === null) {
     const refuse = (): never => {
       throw new EtcdError("userEmpty");
     };
     return { requireRead: refuse, requireWrite: refuse, requireRoot: refuse, requireUser: refuse };
   }
-  if (roles.includes(rootRole)) return everything;
-  const permissions = roles.flatMap((role) => roleIn(lookup, role)?.permissions ?? []);
+  if (roles.includes(rootRole)) return allRights;
+  const permissions = roles.flatMap((role) => readRole(lookup, role)?.permissions ?? []);
   if (caller === ownApp) permissions.push(ownAppPermission);
-  const require = (wanted: Exclude<PermissionType, "READWRITE">) => (interval: Interval) => {
-    const given = permissions.filter(({ type }) => type === wanted || type === "READWRITE");
-    if (!covers(given.map(rangeOf), interval)) throw new EtcdError("permissionDenied");
+  const require = (required: Exclude<PermissionType, "READWRITE">) => (interval: Interval) => {
+    const granted = permissions.filter(({ type }) => type === required || type === "READWRITE");
+    if (!covers(granted.map(permissionRange), interval)) throw new EtcdError("permissionDenied");
   };
   return {
     requireRead: require("READ"),
@@ -210,8 +210,8 @@ export function rightsOf(lookup: Lookup, caller: string | null): Rights {
   };
 }
 
-export function rangeOf({ key, range_end }: Omit<Permission, "type">): Interval {
-  if (range_end === "") return { from: key, to: bytesOf(`${key}\0`) };
+export function permissionRange({ key, range_end }: Omit<Permission, "type">): Interval {
+  if (range_end === "") return { from: key, to: toBytes(`${key}\0`) };
   return { from: key, to: range_end === "\0" ? null : range_end };
 }
 

@@ -13,9 +13,9 @@ import {
   list,
   type Message,
   message,
+  nested,
   oneOf,
-  part,
-  parts,
+  repeatedNested,
   text,
   uint64,
   type ValueOf,
@@ -27,9 +27,9 @@ export const header = message({
   revision: int(3),
   raft_term: int(4),
 });
-const headed = { header: part(1, () => header) };
-const nothing = message({});
-const headerOnly = message(headed);
+const headerField = { header: nested(1, () => header) };
+const emptyMessage = message({});
+const headerOnly = message(headerField);
 
 // ── Keys
 
@@ -41,7 +41,7 @@ export const keyValue = message({
   value: bytes(5),
   lease: int64(6),
 });
-const keyValues = (number: number) => parts(number, () => keyValue);
+const keyValues = (number: number) => repeatedNested(number, () => keyValue);
 
 export const rangeRequest = message({
   key: bytes(1),
@@ -59,7 +59,7 @@ export const rangeRequest = message({
   max_create_revision: int(13),
 });
 export const rangeResponse = message({
-  ...headed,
+  ...headerField,
   kvs: keyValues(2),
   more: bool(3),
   count: int(4),
@@ -72,9 +72,13 @@ export const putRequest = message({
   ignore_value: bool(5),
   ignore_lease: bool(6),
 });
-export const putResponse = message({ ...headed, prev_kv: part(2, () => keyValue) });
+export const putResponse = message({ ...headerField, prev_kv: nested(2, () => keyValue) });
 export const deleteRangeRequest = message({ key: bytes(1), range_end: bytes(2), prev_kv: bool(3) });
-export const deleteRangeResponse = message({ ...headed, deleted: int(2), prev_kvs: keyValues(3) });
+export const deleteRangeResponse = message({
+  ...headerField,
+  deleted: int(2),
+  prev_kvs: keyValues(3),
+});
 
 export const compare = message({
   result: oneOf(1, ["EQUAL", "GREATER", "LESS", "NOT_EQUAL"]),
@@ -100,15 +104,15 @@ export type TxnRequest = {
   readonly failure: readonly RequestOp[];
 };
 export const requestOp: Message<RequestOp> = message({
-  request_range: part(1, () => rangeRequest),
-  request_put: part(2, () => putRequest),
-  request_delete_range: part(3, () => deleteRangeRequest),
-  request_txn: part(4, () => txnRequest),
+  request_range: nested(1, () => rangeRequest),
+  request_put: nested(2, () => putRequest),
+  request_delete_range: nested(3, () => deleteRangeRequest),
+  request_txn: nested(4, () => txnRequest),
 });
 export const txnRequest: Message<TxnRequest> = message({
-  compare: parts(1, () => compare),
-  success: parts(2, () => requestOp),
-  failure: parts(3, () => requestOp),
+  compare: repeatedNested(1, () => compare),
+  success: repeatedNested(2, () => requestOp),
+  failure: repeatedNested(3, () => requestOp),
 });
 
 export type ResponseOp = {
@@ -123,15 +127,15 @@ export type TxnResponse = {
   readonly responses: readonly ResponseOp[];
 };
 export const responseOp: Message<ResponseOp> = message({
-  response_range: part(1, () => rangeResponse),
-  response_put: part(2, () => putResponse),
-  response_delete_range: part(3, () => deleteRangeResponse),
-  response_txn: part(4, () => txnResponse),
+  response_range: nested(1, () => rangeResponse),
+  response_put: nested(2, () => putResponse),
+  response_delete_range: nested(3, () => deleteRangeResponse),
+  response_txn: nested(4, () => txnResponse),
 });
 export const txnResponse: Message<TxnResponse> = message({
-  ...headed,
+  ...headerField,
   succeeded: bool(2),
-  responses: parts(3, () => responseOp),
+  responses: repeatedNested(3, () => responseOp),
 });
 
 export const compactionRequest = message({ revision: int(1), physical: bool(2) });
@@ -141,8 +145,8 @@ export const compactionResponse = headerOnly;
 
 export const event = message({
   type: oneOf(1, ["PUT", "DELETE"]),
-  kv: part(2, () => keyValue),
-  prev_kv: part(3, () => keyValue),
+  kv: nested(2, () => keyValue),
+  prev_kv: nested(3, () => keyValue),
 });
 export const watchCreateRequest = message({
   key: bytes(1),
@@ -155,43 +159,51 @@ export const watchCreateRequest = message({
   fragment: bool(8),
 });
 export const watchRequest = message({
-  create_request: part(1, () => watchCreateRequest),
-  cancel_request: part(2, () => watchCancelRequest),
-  progress_request: part(3, () => nothing),
+  create_request: nested(1, () => watchCreateRequest),
+  cancel_request: nested(2, () => watchCancelRequest),
+  progress_request: nested(3, () => emptyMessage),
 });
 const watchCancelRequest = message({ watch_id: int(1) });
 export const watchResponse = message({
-  ...headed,
+  ...headerField,
   watch_id: int(2),
   created: bool(3),
   canceled: bool(4),
   compact_revision: int(5),
   cancel_reason: text(6),
   fragment: bool(7),
-  events: parts(11, () => event),
+  events: repeatedNested(11, () => event),
 });
 
 // ── Leases
 
 export const leaseGrantRequest = message({ TTL: int(1), ID: int64(2) });
-export const leaseGrantResponse = message({ ...headed, ID: int64(2), TTL: int(3), error: text(4) });
+export const leaseGrantResponse = message({
+  ...headerField,
+  ID: int64(2),
+  TTL: int(3),
+  error: text(4),
+});
 export const leaseRevokeRequest = message({ ID: int64(1) });
 export const leaseRevokeResponse = headerOnly;
 /** Between members: the same, and whether keys of the lease are left. */
-export const revocation = message({ ...headed, more: bool(2) });
+export const revocation = message({ ...headerField, more: bool(2) });
 export const leaseKeepAliveRequest = message({ ID: int64(1) });
-export const leaseKeepAliveResponse = message({ ...headed, ID: int64(2), TTL: int(3) });
+export const leaseKeepAliveResponse = message({ ...headerField, ID: int64(2), TTL: int(3) });
 export const leaseTimeToLiveRequest = message({ ID: int64(1), keys: bool(2) });
 export const leaseTimeToLiveResponse = message({
-  ...headed,
+  ...headerField,
   ID: int64(2),
   TTL: int(3),
   grantedTTL: int(4),
   keys: list(5, "bytes"),
 });
-export const leaseLeasesRequest = nothing;
+export const leaseLeasesRequest = emptyMessage;
 const leaseStatus = message({ ID: int64(1) });
-export const leaseLeasesResponse = message({ ...headed, leases: parts(2, () => leaseStatus) });
+export const leaseLeasesResponse = message({
+  ...headerField,
+  leases: repeatedNested(2, () => leaseStatus),
+});
 
 // ── Members and maintenance
 
@@ -202,10 +214,13 @@ export const member = message({
   clientURLs: list(4, "string"),
   isLearner: bool(5),
 });
-export const memberListRequest = nothing;
-export const memberListResponse = message({ ...headed, members: parts(2, () => member) });
+export const memberListRequest = emptyMessage;
+export const memberListResponse = message({
+  ...headerField,
+  members: repeatedNested(2, () => member),
+});
 /** The content is ignored, as all such requests are refused. */
-export const memberChangeRequest = nothing;
+export const memberChangeRequest = emptyMessage;
 export const memberChangeResponse = headerOnly;
 
 const alarms = ["NONE", "NOSPACE", "CORRUPT"] as const;
@@ -215,10 +230,13 @@ export const alarmRequest = message({
   alarm: oneOf(3, alarms),
 });
 const alarmMember = message({ memberID: uint64(1), alarm: oneOf(2, alarms) });
-export const alarmResponse = message({ ...headed, alarms: parts(2, () => alarmMember) });
-export const statusRequest = nothing;
+export const alarmResponse = message({
+  ...headerField,
+  alarms: repeatedNested(2, () => alarmMember),
+});
+export const statusRequest = emptyMessage;
 export const statusResponse = message({
-  ...headed,
+  ...headerField,
   version: text(2),
   dbSize: int(3),
   leader: uint64(4),
@@ -229,7 +247,7 @@ export const statusResponse = message({
   dbSizeInUse: int(9),
   isLearner: bool(10),
 });
-export const defragmentRequest = nothing;
+export const defragmentRequest = emptyMessage;
 export const defragmentResponse = headerOnly;
 
 // ── Users, roles and permissions
@@ -240,29 +258,33 @@ export const permission = message({
   key: bytes(2),
   range_end: bytes(3),
 });
-const permissions = (number: number) => parts(number, () => permission);
-export const authStatusRequest = nothing;
-export const authStatusResponse = message({ ...headed, enabled: bool(2), authRevision: int(3) });
+const permissions = (number: number) => repeatedNested(number, () => permission);
+export const authStatusRequest = emptyMessage;
+export const authStatusResponse = message({
+  ...headerField,
+  enabled: bool(2),
+  authRevision: int(3),
+});
 export const authenticateRequest = message({ name: text(1), password: text(2) });
-export const authenticateResponse = message({ ...headed, token: text(2) });
+export const authenticateResponse = message({ ...headerField, token: text(2) });
 export const userAddRequest = message({
   name: text(1),
   password: text(2),
-  options: part(3, () => userAddOptions),
+  options: nested(3, () => userAddOptions),
 });
 export const userNameRequest = message({ name: text(1) });
-export const userGetResponse = message({ ...headed, roles: list(2, "string") });
-export const userListResponse = message({ ...headed, users: list(2, "string") });
+export const userGetResponse = message({ ...headerField, roles: list(2, "string") });
+export const userListResponse = message({ ...headerField, users: list(2, "string") });
 export const userPasswordRequest = message({ name: text(1), password: text(2) });
 export const userGrantRoleRequest = message({ user: text(1), role: text(2) });
 export const userRevokeRoleRequest = message({ name: text(1), role: text(2) });
 export const roleAddRequest = message({ name: text(1) });
 export const roleRequest = message({ role: text(1) });
-export const roleGetResponse = message({ ...headed, perm: permissions(2) });
-export const roleListResponse = message({ ...headed, roles: list(2, "string") });
+export const roleGetResponse = message({ ...headerField, perm: permissions(2) });
+export const roleListResponse = message({ ...headerField, roles: list(2, "string") });
 export const roleGrantPermissionRequest = message({
   name: text(1),
-  perm: part(2, () => permission),
+  perm: nested(2, () => permission),
 });
 export const roleRevokePermissionRequest = message({
   role: text(1),
@@ -271,7 +293,7 @@ export const roleRevokePermissionRequest = message({
 });
 /** Not in etcd: gives the leader the secret for signing tokens. */
 export const authSecretCommand = message({ secret: bytes(1) });
-export const emptyRequest = nothing;
+export const emptyRequest = emptyMessage;
 export const headerResponse = headerOnly;
 
 export type Header = ValueOf<typeof header>;

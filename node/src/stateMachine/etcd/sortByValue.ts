@@ -1,6 +1,5 @@
 /**
- * Sorts versions by their values, which together may be larger than memory. It sorts by the values' beginnings, and
- * then sorts each group of equal beginnings by what follows.
+ * Sorts versions by their values, which together may be larger than memory. It sorts by the values' prefixes, and then sorts each group of equal prefixes by what follows.
  */
 
 import { type Steps, sortSteps } from "../../store/steps.ts";

@@ -1,7 +1,7 @@
 /** The part of etcd's API that changes the store. The leader executes each call as one transaction. */
 
-import { type Bytes, only } from "../../store/bytes.ts";
-import { bytesIn, textOf } from "../../store/codec.ts";
+import { type Bytes, singleKey } from "../../store/bytes.ts";
+import { decodeLatin1, encodeLatin1 } from "../../store/codec.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Handler, Outcome } from "../handlerTypes.ts";
 import { entryBytesMax } from "../limits.ts";
@@ -9,19 +9,19 @@ import type { Transaction } from "../transaction.ts";
 import { requireNoAlarm, setAlarm } from "./alarms.ts";
 import { compact } from "./compaction.ts";
 import { EtcdError } from "./errors.ts";
-import { leaseBytesOf } from "./keyValues.ts";
+import { encodeLeaseId } from "./keyValues.ts";
 import { updateCheckpoint } from "./leaseCheckpoints.ts";
 import {
-  ended,
+  endedLease,
   findRemaining,
   grant,
-  isKnown,
-  recordKeyOf,
+  leaseExists,
+  leaseRecordKey,
   recordRenewals,
   renew,
-  requireAllOn,
+  requireWriteOnLeaseKeys,
   revoke,
-  visitKeysOn,
+  visitLeaseKeys,
 } from "./leases.ts";
 import { create, type Message } from "./message.ts";
 import {
@@ -45,8 +45,14 @@ import {
   txnRequest,
   txnResponse,
 } from "./schema.ts";
-import { putIn, transactionAnswerOf } from "./singlePut.ts";
-import { checksLeasedKeys, putAlone, readsFormerValue, txn, writingHands } from "./txn.ts";
+import { unwrapPut, wrapPutResponse } from "./singlePut.ts";
+import {
+  checksLeasedKeys,
+  createWriteExecutor,
+  executeSinglePut,
+  readsPreviousValue,
+  txn,
+} from "./txn.ts";
 import { decode, encodeSteps, encodeText } from "./wire.ts";
 
 /** In seconds, as in etcd: a shorter lease could end while a leader is replaced. */
@@ -55,18 +61,18 @@ const ttlMin = 2;
 const ttlMax = 9_000_000_000;
 
 const anyTransaction = longHandler(txnRequest, txnResponse, (transaction, request) =>
-  txn(writingHands(transaction), request),
+  txn(createWriteExecutor(transaction), request),
 );
 
 export const storeHandlers = {
   "etcd/txn"(transaction, command, isRepeated) {
-    const encoded = putIn(command);
-    const put = encoded === null ? null : decode(putRequest, bytesIn(encoded));
-    if (put === null || readsFormerValue(put) || checksLeasedKeys(transaction, put)) {
+    const encoded = unwrapPut(command);
+    const put = encoded === null ? null : decode(putRequest, encodeLatin1(encoded));
+    if (put === null || readsPreviousValue(put) || checksLeasedKeys(transaction, put)) {
       return anyTransaction(transaction, command, isRepeated);
     }
-    const answer = headed(transaction, putResponse, putAlone(transaction, put));
-    return applied(transactionAnswerOf(encodeText(putResponse, answer)));
+    const result = withHeader(transaction, putResponse, executeSinglePut(transaction, put));
+    return applied(wrapPutResponse(encodeText(putResponse, result)));
   },
   "etcd/compact": handler(compactionRequest, compactionResponse, (transaction, { revision }) => {
     transaction.rights.requireRoot();
@@ -82,17 +88,17 @@ export const storeHandlers = {
     transaction.rights.requireUser();
     requireNoAlarm(transaction);
     if (TTL > ttlMax) throw new EtcdError("leaseTtlTooLarge");
-    const lease = leaseBytesOf(ID);
-    if (isKnown(transaction, lease)) throw new EtcdError("leaseExists");
+    const lease = encodeLeaseId(ID);
+    if (leaseExists(transaction, lease)) throw new EtcdError("leaseExists");
     const ttl = Math.max(ttlMin, TTL);
     grant(transaction, lease, ttl);
     return { ID, TTL: ttl };
   }),
   "etcd/lease-revoke": longHandler(leaseRevokeRequest, revocation, function* (transaction, { ID }) {
     transaction.rights.requireUser();
-    const lease = leaseBytesOf(ID);
-    if (!isKnown(transaction, lease)) throw new EtcdError("leaseNotFound");
-    yield* requireAllOn(transaction, lease);
+    const lease = encodeLeaseId(ID);
+    if (!leaseExists(transaction, lease)) throw new EtcdError("leaseNotFound");
+    yield* requireWriteOnLeaseKeys(transaction, lease);
     return { more: yield* revoke(transaction, lease) };
   }),
   /** Sent by the leader itself when a lease's time is over. Clients cannot request it. */
@@ -100,7 +106,7 @@ export const storeHandlers = {
     leaseRevokeRequest,
     leaseRevokeResponse,
     function* (transaction, { ID }) {
-      const lease = leaseBytesOf(ID);
+      const lease = encodeLeaseId(ID);
       // The lease may have been renewed since. Its client was told so, and relies on it.
       if (transaction.leaseTimes.remaining(lease) === 0) yield* revoke(transaction, lease);
       return {};
@@ -117,16 +123,16 @@ export const storeHandlers = {
     return applied("");
   },
   /**
-   * The leader answers this call and the next without an entry, unless they must wait for their turn in the log
+   * The leader responds to this call and the next without an entry, unless they must wait for their turn in the log
    * (runtime/state/leaseCalls.ts). As in etcd, anyone who knows a lease may renew it.
    */
   "etcd/lease-keep-alive": handler(
     leaseKeepAliveRequest,
     leaseKeepAliveResponse,
     (transaction, { ID }) => {
-      const lease = leaseBytesOf(ID);
-      const ttl = transaction.get("system", recordKeyOf(lease))?.value ?? ended;
-      if (ttl !== ended) renew(transaction, lease, Number(ttl));
+      const lease = encodeLeaseId(ID);
+      const ttl = transaction.get("system", leaseRecordKey(lease))?.value ?? endedLease;
+      if (ttl !== endedLease) renew(transaction, lease, Number(ttl));
       return { ID, TTL: Number(ttl) };
     },
   ),
@@ -134,16 +140,16 @@ export const storeHandlers = {
     leaseTimeToLiveRequest,
     leaseTimeToLiveResponse,
     function* (transaction, { ID, keys: isWithKeys }) {
-      // Anyone who knows a lease may renew it, so its time is no secret.
+      // Anyone who knows a lease may renew it, so its time is not a secret.
       if (isWithKeys) transaction.rights.requireUser();
-      const lease = leaseBytesOf(ID);
-      const granted = transaction.get("system", recordKeyOf(lease))?.value ?? ended;
-      // etcd's answer for a lease that does not exist.
-      if (granted === ended) return { ID, TTL: -1 };
+      const lease = encodeLeaseId(ID);
+      const granted = transaction.get("system", leaseRecordKey(lease))?.value ?? endedLease;
+      // etcd's response for a lease that does not exist.
+      if (granted === endedLease) return { ID, TTL: -1 };
       const keys: Bytes[] = [];
       if (isWithKeys) {
-        yield* visitKeysOn(transaction, lease, (key) => {
-          transaction.rights.requireRead(only(key));
+        yield* visitLeaseKeys(transaction, lease, (key) => {
+          transaction.rights.requireRead(singleKey(key));
           keys.push(key);
           return true;
         });
@@ -154,51 +160,51 @@ export const storeHandlers = {
   ),
 } as const satisfies Readonly<Record<string, Handler>>;
 
-type Headed = { readonly header: Header | null };
+type WithHeader = { readonly header: Header | null };
 
 /** @param run throws EtcdError when it refuses a request */
-export function handler<Request, Response extends Headed>(
+export function handler<Request, Response extends WithHeader>(
   request: Message<Request>,
   response: Message<Response>,
   run: (transaction: Transaction, request: Request) => Partial<Response>,
 ): Handler {
   return (transaction, command) => {
-    const answer = run(transaction, decode(request, bytesIn(command)));
-    return applied(encodeText(response, headed(transaction, response, answer)));
+    const result = run(transaction, decode(request, encodeLatin1(command)));
+    return applied(encodeText(response, withHeader(transaction, response, result)));
   };
 }
 
-/** Like `handler`, where the work or the answer grows with the store. */
-function longHandler<Request, Response extends Headed>(
+/** Like `handler`, where the work or the response grows with the store. */
+function longHandler<Request, Response extends WithHeader>(
   request: Message<Request>,
   response: Message<Response>,
   run: (transaction: Transaction, request: Request) => Steps<Partial<Response>>,
 ): Handler {
   return function* (transaction, command) {
     let isLong = false;
-    const steps = run(transaction, decode(request, bytesIn(command)));
+    const steps = run(transaction, decode(request, encodeLatin1(command)));
     let next = steps.next();
     for (; next.done !== true; next = steps.next()) {
       isLong = true;
       yield next.value;
     }
-    const answer = headed(transaction, response, next.value);
-    // An answer that was found in one step is encoded in one, which is cheaper.
-    if (!isLong) return applied(encodeText(response, answer));
-    const bytes = yield* encodeSteps(response, answer);
-    return applied(textOf(bytes, 0, bytes.length));
+    const result = withHeader(transaction, response, next.value);
+    // A response that was computed in one step is encoded in one, which is cheaper.
+    if (!isLong) return applied(encodeText(response, result));
+    const bytes = yield* encodeSteps(response, result);
+    return applied(decodeLatin1(bytes, 0, bytes.length));
   };
 }
 
-function headed<Response extends Headed>(
+function withHeader<Response extends WithHeader>(
   { store }: Transaction,
   response: Message<Response>,
-  answer: Partial<Response>,
+  result: Partial<Response>,
 ): Response {
-  return create(response, { ...answer, header: create(header, { revision: store.data.revision }) });
+  return create(response, { ...result, header: create(header, { revision: store.data.revision }) });
 }
 
 function applied(result: string): Outcome {
-  if (result.length > entryBytesMax) throw new EtcdError("answerTooLarge");
+  if (result.length > entryBytesMax) throw new EtcdError("responseTooLarge");
   return { kind: "applied", result };
 }

@@ -2,20 +2,26 @@
  * Transactions like etcd's. All guards, including those of nested transactions, are evaluated before anything is
  * written. Later reads see earlier writes, and no key is written twice.
  */
-import { type Bytes, type Interval, isWithin, noBytes, only } from "../../store/bytes.ts";
-import { type KeyPage, pageOfKeys } from "../../store/keyspace.ts";
+import { type Bytes, type Interval, isWithin, noBytes, singleKey } from "../../store/bytes.ts";
+import { type KeyPage, readKeyPage } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import { loadValues, visitLoaded } from "../../store/storedValues.ts";
 import type { Version } from "../../store/version.ts";
-import { entryBytesMax, lookedAtMax, lookedAtPerSorted } from "../limits.ts";
+import { entryBytesMax, scannedKeysMax, sortedKeyWeight } from "../limits.ts";
 import type { Transaction } from "../transaction.ts";
 import { requireNoAlarm } from "./alarms.ts";
 import { EtcdError, type EtcdErrorName } from "./errors.ts";
-import { keyValueOf, leaseBytesOf, leaseIdOf, measureKeyValue, readValues } from "./keyValues.ts";
-import { attach, detach, isGranted, requireAllOn } from "./leases.ts";
+import {
+  decodeLeaseId,
+  encodeLeaseId,
+  measureKeyValue,
+  readValues,
+  toKeyValue,
+} from "./keyValues.ts";
+import { attach, detach, isGranted, requireWriteOnLeaseKeys } from "./leases.ts";
 import { create } from "./message.ts";
-import { intervalOf, type Reading, range, revisionFor, sortsAll } from "./range.ts";
-import { everything, type Rights } from "./rights.ts";
+import { type ReadView, range, resolveRevision, sortsAll, toInterval } from "./range.ts";
+import { allRights, type Rights } from "./rights.ts";
 import {
   type Compare,
   type DeleteRangeRequest,
@@ -35,141 +41,148 @@ import {
   type TxnResponse,
   txnResponse,
 } from "./schema.ts";
-import { visibleIn } from "./visibleKeys.ts";
+import { visibleIntervals } from "./visibleKeys.ts";
 
 const opsMax = 128;
 
 /** Executes the chosen operations: in the leader's transaction, or only reading. */
-export type Hands = {
+export type TxnExecutor = {
   readonly rights: Rights;
   /** Reads keys for the guards. */
-  readonly pageOf: (interval: Interval) => KeyPage;
+  readonly readPage: (interval: Interval) => KeyPage;
   /** Called before any operation reads these intervals. @throws EtcdError */
-  readonly mayLookAt: (intervals: readonly Interval[], timesEach?: number) => void;
+  readonly checkScanLimit: (intervals: readonly Interval[], timesEach?: number) => void;
   /** @throws EtcdError */
-  readonly mayPut: (request: PutRequest) => Steps<void>;
+  readonly checkPut: (request: PutRequest) => Steps<void>;
   /** @throws EtcdError */
-  readonly mayRead: (revision: number) => void;
+  readonly checkRevision: (revision: number) => void;
   readonly range: (request: RangeRequest) => Steps<RangeResponse>;
   readonly put: (request: PutRequest) => Steps<PutResponse>;
   readonly deleteRange: (request: DeleteRangeRequest) => Steps<DeleteRangeResponse>;
 };
 
 /** @throws EtcdError before anything is written */
-export function* txn(hands: Hands, request: TxnRequest): Steps<TxnResponse> {
-  check(request);
-  writtenBy(request.success);
-  writtenBy(request.failure);
-  hands.rights.requireUser();
-  requireRights(hands.rights, request);
-  hands.mayLookAt(guardedBy(request));
-  const chosen = yield* choose(hands, request);
+export function* txn(executor: TxnExecutor, request: TxnRequest): Steps<TxnResponse> {
+  validateTxn(request);
+  collectWrites(request.success);
+  collectWrites(request.failure);
+  executor.rights.requireUser();
+  requireRights(executor.rights, request);
+  executor.checkScanLimit(guardIntervals(request));
+  const chosen = yield* chooseBranch(executor, request);
   // Check all operations before the first one writes, puts first as in etcd.
-  const ops = [...opsOf(chosen)];
-  for (const { request_put } of ops) if (request_put !== null) yield* hands.mayPut(request_put);
+  const ops = [...flattenOps(chosen)];
+  for (const { request_put } of ops)
+    if (request_put !== null) yield* executor.checkPut(request_put);
   for (const { request_range } of ops) {
-    if (request_range !== null) hands.mayRead(request_range.revision);
+    if (request_range !== null) executor.checkRevision(request_range.revision);
   }
   const ranges = ops.flatMap(({ request_range }) => request_range ?? []);
   const [sorted, others] = [ranges.filter(sortsAll), ranges.filter((each) => !sortsAll(each))];
-  hands.mayLookAt(sorted.map(intervalIn), lookedAtPerSorted);
-  hands.mayLookAt(others.map(intervalIn));
-  return yield* carryOut(hands, chosen);
+  executor.checkScanLimit(sorted.map(requestInterval), sortedKeyWeight);
+  executor.checkScanLimit(others.map(requestInterval));
+  return yield* executeBranch(executor, chosen);
 }
 
 /** The intervals read by its guards, including those of nested transactions. */
-function guardedBy({ compare, success, failure }: TxnRequest): readonly Interval[] {
+function guardIntervals({ compare, success, failure }: TxnRequest): readonly Interval[] {
   const nested = [...success, ...failure].flatMap(({ request_txn }) => request_txn ?? []);
-  const own = compare.map(({ key, range_end }) => intervalOf(key, range_end));
-  return [...own, ...nested.flatMap(guardedBy)];
+  const own = compare.map(({ key, range_end }) => toInterval(key, range_end));
+  return [...own, ...nested.flatMap(guardIntervals)];
 }
 
 /**
  * Checks the rights for both branches, including nested ones: which branch is executed reveals what a guard has read.
  */
 function requireRights(rights: Rights, { compare, success, failure }: TxnRequest): void {
-  for (const { key, range_end } of compare) rights.requireRead(intervalOf(key, range_end));
+  for (const { key, range_end } of compare) rights.requireRead(toInterval(key, range_end));
   for (const op of [...success, ...failure]) {
     const { request_range, request_put, request_delete_range, request_txn } = op;
     if (request_range !== null) {
-      rights.requireRead(intervalOf(request_range.key, request_range.range_end));
+      rights.requireRead(toInterval(request_range.key, request_range.range_end));
     }
     if (request_put !== null) {
       const { key, prev_kv } = request_put;
-      rights.requireWrite(only(key));
-      if (prev_kv) rights.requireRead(only(key));
+      rights.requireWrite(singleKey(key));
+      if (prev_kv) rights.requireRead(singleKey(key));
     }
     if (request_delete_range !== null) {
       const { key, range_end, prev_kv } = request_delete_range;
-      rights.requireWrite(intervalOf(key, range_end));
-      if (prev_kv) rights.requireRead(intervalOf(key, range_end));
+      rights.requireWrite(toInterval(key, range_end));
+      if (prev_kv) rights.requireRead(toInterval(key, range_end));
     }
     if (request_txn !== null) requireRights(rights, request_txn);
   }
 }
 
-function* opsOf({ ops }: Chosen): Generator<RequestOp, void> {
+function* flattenOps({ ops }: ChosenBranch): Generator<RequestOp, void> {
   for (const op of ops) {
-    if ("ops" in op) yield* opsOf(op);
+    if ("ops" in op) yield* flattenOps(op);
     else yield op;
   }
 }
 
-/** Whether it contains no writes, so that any member can answer it. */
+/** Whether it contains no writes, so that any member can serve it. */
 export function isReadOnly({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].every(
     (op) => op.request_range !== null || (op.request_txn !== null && isReadOnly(op.request_txn)),
   );
 }
 
-type Chosen = {
+type ChosenBranch = {
   readonly succeeded: boolean;
-  readonly ops: readonly (RequestOp | Chosen)[];
+  readonly ops: readonly (RequestOp | ChosenBranch)[];
 };
 
-function* choose(hands: Hands, { compare, success, failure }: TxnRequest): Steps<Chosen> {
+function* chooseBranch(
+  executor: TxnExecutor,
+  { compare, success, failure }: TxnRequest,
+): Steps<ChosenBranch> {
   let succeeded = true;
-  for (const guard of compare) succeeded &&= yield* holds(hands, guard);
-  const ops: (RequestOp | Chosen)[] = [];
+  for (const guard of compare) succeeded &&= yield* evaluateGuard(executor, guard);
+  const ops: (RequestOp | ChosenBranch)[] = [];
   for (const op of succeeded ? success : failure) {
-    ops.push(op.request_txn === null ? op : yield* choose(hands, op.request_txn));
+    ops.push(op.request_txn === null ? op : yield* chooseBranch(executor, op.request_txn));
   }
   return { succeeded, ops };
 }
 
-function* carryOut(hands: Hands, { succeeded, ops }: Chosen): Steps<TxnResponse> {
+function* executeBranch(
+  executor: TxnExecutor,
+  { succeeded, ops }: ChosenBranch,
+): Steps<TxnResponse> {
   const responses: ResponseOp[] = [];
   for (const op of ops) {
     if ("ops" in op) {
-      const answer = yield* carryOut(hands, op);
-      const response_txn = { ...answer, header: create(header, {}) };
+      const nestedResponse = yield* executeBranch(executor, op);
+      const response_txn = { ...nestedResponse, header: create(header, {}) };
       responses.push(create(responseOp, { response_txn }));
-    } else responses.push(yield* carryOutOne(hands, op));
+    } else responses.push(yield* executeOp(executor, op));
   }
   return create(txnResponse, { succeeded, responses });
 }
 
-function* carryOutOne(hands: Hands, op: RequestOp): Steps<ResponseOp> {
+function* executeOp(executor: TxnExecutor, op: RequestOp): Steps<ResponseOp> {
   const { request_range, request_put, request_delete_range } = op;
   if (request_range !== null) {
-    return create(responseOp, { response_range: yield* hands.range(request_range) });
+    return create(responseOp, { response_range: yield* executor.range(request_range) });
   }
   if (request_put !== null)
-    return create(responseOp, { response_put: yield* hands.put(request_put) });
+    return create(responseOp, { response_put: yield* executor.put(request_put) });
   if (request_delete_range === null) return create(responseOp, {});
   return create(responseOp, {
-    response_delete_range: yield* hands.deleteRange(request_delete_range),
+    response_delete_range: yield* executor.deleteRange(request_delete_range),
   });
 }
 
 /** Every key of the interval must pass. If there is none, the guard is checked against zeros. */
-function* holds({ pageOf }: Hands, guard: Compare): Steps<boolean> {
+function* evaluateGuard({ readPage: pageOf }: TxnExecutor, guard: Compare): Steps<boolean> {
   let found = 0;
-  for (const part of visibleIn(intervalOf(guard.key, guard.range_end))) {
+  for (const part of visibleIntervals(toInterval(guard.key, guard.range_end))) {
     let rest: Interval | null = part;
     while (rest !== null) {
       const page = pageOf(rest);
-      const passes = (version: Version) => isTrue(guard, version);
+      const passes = (version: Version) => guardPasses(guard, version);
       const isByValue = guard.target === "VALUE";
       if (!(isByValue ? yield* visitLoaded(page.versions, passes) : page.versions.every(passes))) {
         return false;
@@ -179,12 +192,12 @@ function* holds({ pageOf }: Hands, guard: Compare): Steps<boolean> {
       if (rest !== null) yield;
     }
   }
-  // A missing value cannot be told from an empty one, so no guard on it passes.
-  return found > 0 || (guard.target !== "VALUE" && isTrue(guard, null));
+  // A missing value cannot be distinguished from an empty one, so no guard on it passes.
+  return found > 0 || (guard.target !== "VALUE" && guardPasses(guard, null));
 }
 
-function isTrue(guard: Compare, version: Version | null): boolean {
-  const order = compared(guard, version);
+function guardPasses(guard: Compare, version: Version | null): boolean {
+  const order = compareToGuard(guard, version);
   switch (guard.result) {
     case "EQUAL":
       return order === 0;
@@ -199,30 +212,30 @@ function isTrue(guard: Compare, version: Version | null): boolean {
   }
 }
 
-function compared(guard: Compare, version: Version | null): number {
+function compareToGuard(guard: Compare, version: Version | null): number {
   switch (guard.target) {
     case "VERSION":
-      return orderOf(version?.version ?? 0, guard.version ?? 0);
+      return compareValues(version?.version ?? 0, guard.version ?? 0);
     case "CREATE":
-      return orderOf(version?.createRevision ?? 0, guard.create_revision ?? 0);
+      return compareValues(version?.createRevision ?? 0, guard.create_revision ?? 0);
     case "MOD":
-      return orderOf(version?.modRevision ?? 0, guard.mod_revision ?? 0);
+      return compareValues(version?.modRevision ?? 0, guard.mod_revision ?? 0);
     case "VALUE":
-      return orderOf(version?.value ?? "", guard.value ?? "");
+      return compareValues(version?.value ?? "", guard.value ?? "");
     case "LEASE":
-      return orderOf(leaseIdOf(version?.lease ?? noBytes), guard.lease ?? 0n);
+      return compareValues(decodeLeaseId(version?.lease ?? noBytes), guard.lease ?? 0n);
     default:
       return guard.target satisfies never;
   }
 }
 
-function orderOf<Value extends number | bigint | string>(a: Value, b: Value): number {
+function compareValues<Value extends number | bigint | string>(a: Value, b: Value): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;
 }
 
 /** Checks that do not depend on the store's content. @throws EtcdError emptyKey, tooManyOps, … */
-function check({ compare, success, failure }: TxnRequest, opsLeft = opsMax): void {
+function validateTxn({ compare, success, failure }: TxnRequest, opsLeft = opsMax): void {
   const left = opsLeft - Math.max(compare.length, success.length, failure.length);
   if (left < 0) throw new EtcdError("tooManyOps");
   if (compare.some(({ key }) => key === "")) throw new EtcdError("emptyKey");
@@ -233,12 +246,12 @@ function check({ compare, success, failure }: TxnRequest, opsLeft = opsMax): voi
     const keyed = op.request_delete_range ?? op.request_range;
     if (keyed?.key === "") throw new EtcdError("emptyKey");
     if (op.request_put !== null) checkPut(op.request_put);
-    if (op.request_txn !== null) check(op.request_txn, left);
+    if (op.request_txn !== null) validateTxn(op.request_txn, left);
   }
 }
 
 /** The keys and intervals that operations may write. */
-type Written = { readonly puts: ReadonlySet<Bytes>; readonly deletions: readonly Interval[] };
+type WrittenKeys = { readonly puts: ReadonlySet<Bytes>; readonly deletions: readonly Interval[] };
 
 /**
  * No key may be put twice, or both put and deleted. The two branches of a nested transaction may write the same key,
@@ -249,13 +262,13 @@ type Written = { readonly puts: ReadonlySet<Bytes>; readonly deletions: readonly
  *
  * @throws EtcdError duplicateKey
  */
-function writtenBy(ops: readonly RequestOp[]): Written {
+function collectWrites(ops: readonly RequestOp[]): WrittenKeys {
   const puts = new Set<Bytes>();
   const deletions = ops.flatMap(({ request_delete_range: deleted }) =>
-    deleted === null ? [] : [deletionOf(deleted)],
+    deleted === null ? [] : [deletionInterval(deleted)],
   );
-  const add = (key: Bytes, mayStand: ReadonlySet<Bytes>): void => {
-    const isTwice = puts.has(key) && !mayStand.has(key);
+  const add = (key: Bytes, allowedDuplicates: ReadonlySet<Bytes>): void => {
+    const isTwice = puts.has(key) && !allowedDuplicates.has(key);
     if (isTwice || deletions.some((interval) => isWithin(key, interval))) {
       throw new EtcdError("duplicateKey");
     }
@@ -263,7 +276,7 @@ function writtenBy(ops: readonly RequestOp[]): Written {
   };
   for (const { request_txn: nested } of ops) {
     if (nested === null) continue;
-    const [success, failure] = [writtenBy(nested.success), writtenBy(nested.failure)];
+    const [success, failure] = [collectWrites(nested.success), collectWrites(nested.failure)];
     for (const key of success.puts) add(key, none);
     for (const key of failure.puts) add(key, success.puts);
     deletions.push(...success.deletions, ...failure.deletions);
@@ -274,10 +287,10 @@ function writtenBy(ops: readonly RequestOp[]): Written {
 
 const none: ReadonlySet<Bytes> = new Set();
 
-const intervalIn = ({ key, range_end }: RangeRequest) => intervalOf(key, range_end);
+const requestInterval = ({ key, range_end }: RangeRequest) => toInterval(key, range_end);
 
-function deletionOf({ key, range_end }: DeleteRangeRequest): Interval {
-  return range_end === "" ? only(key) : { from: key, to: range_end };
+function deletionInterval({ key, range_end }: DeleteRangeRequest): Interval {
+  return range_end === "" ? singleKey(key) : { from: key, to: range_end };
 }
 
 function checkPut({ key, value, lease, ignore_value, ignore_lease }: PutRequest): void {
@@ -287,89 +300,92 @@ function checkPut({ key, value, lease, ignore_value, ignore_lease }: PutRequest)
 }
 
 /** Executes operations that write to the store. */
-export function writingHands(transaction: Transaction): Hands {
+export function createWriteExecutor(transaction: Transaction): TxnExecutor {
   const { store, compacted } = transaction;
   const { data } = store;
   const reading = () => ({ data, revision: data.revision, compacted });
-  const requireRoom = answerRoom();
-  let keysLeft = lookedAtMax;
-  const judged = new Set<bigint>();
+  const requireRoom = createResponseLimit();
+  let keysLeft = scannedKeysMax;
+  const checkedLeases = new Set<bigint>();
   return {
     rights: transaction.rights,
-    pageOf: (interval) => pageOfKeys(data, interval, Number.POSITIVE_INFINITY),
-    mayLookAt(intervals, timesEach = 1) {
+    readPage: (interval) => readKeyPage(data, interval, Number.POSITIVE_INFINITY),
+    checkScanLimit(intervals, timesEach = 1) {
       // An interval that ends before it begins has a negative count.
-      for (const each of intervals.flatMap(visibleIn)) {
+      for (const each of intervals.flatMap(visibleIntervals)) {
         keysLeft -= Math.max(0, transaction.count("data", each)) * timesEach;
       }
       if (keysLeft < 0) throw new EtcdError("tooManyKeys");
     },
-    *mayPut(request) {
+    *checkPut(request) {
       requireNoAlarm(transaction);
       requireLease(transaction, request);
       // Otherwise each of many puts would check all keys of its lease.
-      if (checksLeasedKeys(transaction, request) && !judged.has(request.lease)) {
-        yield* requireAllOn(transaction, leaseBytesOf(request.lease));
-        judged.add(request.lease);
+      if (checksLeasedKeys(transaction, request) && !checkedLeases.has(request.lease)) {
+        yield* requireWriteOnLeaseKeys(transaction, encodeLeaseId(request.lease));
+        checkedLeases.add(request.lease);
       }
-      requireKept(transaction, request);
+      requireExistingKey(transaction, request);
     },
-    mayRead: (revision) => mayRead(reading(), revision),
-    range: (request) => rangeWithin(requireRoom, reading(), request),
+    checkRevision: (revision) => requireReadableRevision(reading(), revision),
+    range: (request) => rangeWithinLimit(requireRoom, reading(), request),
     *put(request) {
-      if (readsFormerValue(request)) yield* loadValues([transaction.get("data", request.key)]);
+      if (readsPreviousValue(request)) yield* loadValues([transaction.get("data", request.key)]);
       const done = put(transaction, request);
       if (done.prev_kv !== null) {
         requireRoom(done.prev_kv);
         yield* readValues([done.prev_kv]);
       }
-      return { ...done, header: headed(data.revision) };
+      return { ...done, header: createHeader(data.revision) };
     },
     deleteRange: (request) => deleteRange(transaction, request, requireRoom),
   };
 }
 
 /**
- * The same as `txn` for one put without guards, but cheaper. Not for a put that `checksLeasedKeys` or `readsFormerValue`.
+ * The same as `txn` for one put without guards, but cheaper. Not for a put that `checksLeasedKeys` or `readsPreviousValue`.
  *
  * @throws EtcdError before anything is written
  */
-export function putAlone(transaction: Transaction, request: PutRequest): PutResponse {
+export function executeSinglePut(transaction: Transaction, request: PutRequest): PutResponse {
   const { rights } = transaction;
-  const key = only(request.key);
+  const key = singleKey(request.key);
   checkPut(request);
   rights.requireUser();
   rights.requireWrite(key);
   if (request.prev_kv) rights.requireRead(key);
   requireNoAlarm(transaction);
   requireLease(transaction, request);
-  requireKept(transaction, request);
+  requireExistingKey(transaction, request);
   return put(transaction, request);
 }
 
 /** Within a transaction, a negative revision counts as compacted, if any revision is. */
-function mayRead(reading: Reading, revision: number): void {
+function requireReadableRevision(reading: ReadView, revision: number): void {
   if (revision < 0 && reading.compacted > 0) throw new EtcdError("compacted");
-  revisionFor(reading, revision);
+  resolveRevision(reading, revision);
 }
 
-export function readsFormerValue({ prev_kv, ignore_value }: PutRequest): boolean {
+export function readsPreviousValue({ prev_kv, ignore_value }: PutRequest): boolean {
   return prev_kv || ignore_value;
 }
 
 /** Whether the caller's rights to all other keys of the put's lease have to be checked. */
 export function checksLeasedKeys({ rights }: Transaction, { lease }: PutRequest): boolean {
-  return lease !== 0n && rights !== everything;
+  return lease !== 0n && rights !== allRights;
 }
 
 function requireLease(transaction: Transaction, { lease }: PutRequest): void {
-  if (lease !== 0n && !isGranted(transaction, leaseBytesOf(lease))) {
+  if (lease !== 0n && !isGranted(transaction, encodeLeaseId(lease))) {
     throw new EtcdError("leaseNotFound");
   }
 }
 
 /** A put that keeps the key's value or lease needs the key to exist. */
-function requireKept({ get }: Transaction, { key, ignore_value, ignore_lease }: PutRequest): void {
+function requireExistingKey(
+  { get }: Transaction,
+  { key, ignore_value, ignore_lease }: PutRequest,
+): void {
   if ((ignore_value || ignore_lease) && get("data", key) === null)
     throw new EtcdError("keyNotFound");
 }
@@ -379,21 +395,21 @@ function put(transaction: Transaction, request: PutRequest): PutResponse {
   const previous = transaction.get("data", key);
   const value = ignore_value ? (previous?.value ?? noBytes) : request.value;
   const before = previous?.lease ?? noBytes;
-  const lease = ignore_lease ? before : leaseBytesOf(request.lease);
+  const lease = ignore_lease ? before : encodeLeaseId(request.lease);
   transaction.put("data", key, value, lease);
   if (before !== lease) {
     detach(transaction, before, key);
     if (lease !== "") attach(transaction, lease, key);
   }
   return create(putResponse, {
-    prev_kv: prev_kv && previous !== null ? keyValueOf(previous) : null,
+    prev_kv: prev_kv && previous !== null ? toKeyValue(previous) : null,
   });
 }
 
 function* deleteRange(
   transaction: Transaction,
   { key, range_end, prev_kv }: DeleteRangeRequest,
-  requireRoom: ReturnType<typeof answerRoom>,
+  requireRoom: ReturnType<typeof createResponseLimit>,
 ): Steps<DeleteRangeResponse> {
   const previous: KeyValue[] = [];
   let deleted = 0;
@@ -401,38 +417,42 @@ function* deleteRange(
     deleted += 1;
     detach(transaction, version.lease, version.key);
     if (!prev_kv) return;
-    const kv = keyValueOf(version);
+    const kv = toKeyValue(version);
     requireRoom(kv, "deletedTooLarge");
     previous.push(kv);
   };
   // The entry names each part, so members of earlier releases delete the same keys.
-  for (const part of visibleIn(intervalOf(key, range_end))) {
+  for (const part of visibleIntervals(toInterval(key, range_end))) {
     yield* transaction.deleteInSteps("data", part, onDeleted);
   }
   yield* readValues(previous);
   const { revision } = transaction.store.data;
-  return create(deleteRangeResponse, { header: headed(revision), deleted, prev_kvs: previous });
+  return create(deleteRangeResponse, {
+    header: createHeader(revision),
+    deleted,
+    prev_kvs: previous,
+  });
 }
 
-const headed = (revision: number) => create(header, { revision });
+const createHeader = (revision: number) => create(header, { revision });
 
 /**
- * Limits the total answer of a transaction's operations: if each of them read one large key, this
+ * Limits the total response size of a transaction's operations: if each of them read one large key, this
  * would block the node for seconds.
  *
- * @returns a function to call with each key of the answer. @throws EtcdError
+ * @returns a function to call with each key of the response. @throws EtcdError
  */
-function answerRoom(): (answered: KeyValue, error?: EtcdErrorName) => void {
+function createResponseLimit(): (kv: KeyValue, error?: EtcdErrorName) => void {
   let left = entryBytesMax;
-  return (answered, error = "answerTooLarge") => {
-    left -= measureKeyValue(answered);
+  return (kv, error = "responseTooLarge") => {
+    left -= measureKeyValue(kv);
     if (left < 0) throw new EtcdError(error);
   };
 }
 
-function* rangeWithin(
-  requireRoom: (answered: KeyValue) => void,
-  reading: Reading,
+function* rangeWithinLimit(
+  requireRoom: (kv: KeyValue) => void,
+  reading: ReadView,
   request: RangeRequest,
 ): Steps<RangeResponse> {
   const found = yield* range(reading, request);
@@ -442,19 +462,19 @@ function* rangeWithin(
 }
 
 /** Executes transactions that only read. */
-export function readingHands(reading: Reading, rights: Rights): Hands {
+export function createReadExecutor(reading: ReadView, rights: Rights): TxnExecutor {
   const refuse = (): never => {
     throw new Error("a transaction that only reads has tried to write");
   };
-  const requireRoom = answerRoom();
+  const requireRoom = createResponseLimit();
   return {
     rights,
-    pageOf: (interval) => pageOfKeys(reading.data, interval, reading.revision),
+    readPage: (interval) => readKeyPage(reading.data, interval, reading.revision),
     // No limit is needed: this runs in steps, and others are served meanwhile.
-    mayLookAt: () => undefined,
-    mayPut: refuse,
-    mayRead: (revision) => mayRead(reading, revision),
-    range: (request) => rangeWithin(requireRoom, reading, request),
+    checkScanLimit: () => undefined,
+    checkPut: refuse,
+    checkRevision: (revision) => requireReadableRevision(reading, revision),
+    range: (request) => rangeWithinLimit(requireRoom, reading, request),
     put: refuse,
     deleteRange: refuse,
   };

@@ -3,11 +3,11 @@
  *
  * @see https://protobuf.dev/programming-guides/encoding/
  */
-import { type Bytes, bytesOf } from "../../store/bytes.ts";
+import { type Bytes, toBytes } from "../../store/bytes.ts";
 import {
+  decodeLatin1,
   reserve,
   reusedWriter,
-  textOf,
   type Writer,
   writeByte,
   writeCharacters,
@@ -16,7 +16,7 @@ import {
 } from "../../store/codec.ts";
 import type { Steps } from "../../store/steps.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
-import { checkDepth, type Field, intOf, type Message, type Names } from "./message.ts";
+import { checkDepth, clampToInt, type Field, type Message, type Names } from "./message.ts";
 
 export class MalformedError extends Error {
   override readonly name = "MalformedError";
@@ -24,11 +24,11 @@ export class MalformedError extends Error {
 
 const wireTypes = { varint: 0, fixed64: 1, delimited: 2, fixed32: 5 } as const;
 
-const fresh = reusedWriter();
+const reuseWriter = reusedWriter();
 
 /** @returns a view, valid until the next message is encoded */
 export function encodeView<Value>(schema: Message<Value>, value: Value): Uint8Array {
-  const to = fresh();
+  const to = reuseWriter();
   writeMessage(to, schema, value);
   return writtenSoFar(to);
 }
@@ -40,7 +40,7 @@ export function encode<Value>(schema: Message<Value>, value: Value): Uint8Array 
 /** The encoded message as text with one character per byte. */
 export function encodeText<Value>(schema: Message<Value>, value: Value): Bytes {
   const bytes = encodeView(schema, value);
-  return bytesOf(textOf(bytes, 0, bytes.length));
+  return toBytes(decodeLatin1(bytes, 0, bytes.length));
 }
 
 /** The same as `encode`, in steps. */
@@ -57,12 +57,12 @@ export function* encodeParts(
 ): Generator<Uint8Array, void> {
   let to = writer();
   for (const field of schema.fields) {
-    const held = (value as Readonly<Record<string, unknown>>)[field.name];
+    const fieldValue = (value as Readonly<Record<string, unknown>>)[field.name];
     if (!field.repeated) {
-      writeUnlessDefault(to, field, held);
+      writeUnlessDefault(to, field, fieldValue);
       continue;
     }
-    for (const each of (held ?? []) as readonly unknown[]) {
+    for (const each of (fieldValue ?? []) as readonly unknown[]) {
       writeField(to, field, each);
       if (to.length < partBytes) continue;
       yield writtenSoFar(to);
@@ -79,14 +79,14 @@ const bytesAtOnce = 16_384;
 
 function* writeSteps(to: Writer, schema: Message<unknown>, value: unknown): Steps<void> {
   for (const field of schema.fields) {
-    const held = (value as Readonly<Record<string, unknown>>)[field.name];
+    const fieldValue = (value as Readonly<Record<string, unknown>>)[field.name];
     const { type } = field;
     const inner = typeof type === "function" ? type() : null;
-    if ((inner === null && !field.repeated) || held === null) {
-      writeUnlessDefault(to, field, held);
+    if ((inner === null && !field.repeated) || fieldValue === null) {
+      writeUnlessDefault(to, field, fieldValue);
       continue;
     }
-    const values = field.repeated ? (held as readonly unknown[]) : [held];
+    const values = field.repeated ? (fieldValue as readonly unknown[]) : [fieldValue];
     const isSmall = inner?.fields.every((each) => typeof each.type !== "function");
     for (const each of values) {
       const begin = to.length;
@@ -104,14 +104,16 @@ function* writeSteps(to: Writer, schema: Message<unknown>, value: unknown): Step
 
 function writeMessage(to: Writer, { fields }: Message<unknown>, value: unknown): void {
   for (const field of fields) {
-    const held = (value as Readonly<Record<string, unknown>>)[field.name];
-    if (field.repeated) for (const each of held as readonly unknown[]) writeField(to, field, each);
-    else writeUnlessDefault(to, field, held);
+    const fieldValue = (value as Readonly<Record<string, unknown>>)[field.name];
+    if (field.repeated)
+      for (const each of fieldValue as readonly unknown[]) writeField(to, field, each);
+    else writeUnlessDefault(to, field, fieldValue);
   }
 }
 
-function writeUnlessDefault(to: Writer, field: Field, held: unknown): void {
-  if (held !== null && (field.optional || held !== field.initial)) writeField(to, field, held);
+function writeUnlessDefault(to: Writer, field: Field, fieldValue: unknown): void {
+  if (fieldValue !== null && (field.optional || fieldValue !== field.initial))
+    writeField(to, field, fieldValue);
 }
 
 function writeTag(to: Writer, field: Field): void {
@@ -257,10 +259,10 @@ function readField(from: Span, field: Field, wireType: number): unknown {
   }
   if (kind === "bytes" || kind === "string") {
     const { bytes, at, end } = readSpan(from);
-    const characters = textOf(bytes, at, end);
-    if (kind === "bytes") return bytesOf(characters);
+    const characters = decodeLatin1(bytes, at, end);
+    if (kind === "bytes") return toBytes(characters);
     const text = fromUtf8(characters);
-    if (text === null) throw new MalformedError(`field ${number} is no UTF-8`);
+    if (text === null) throw new MalformedError(`field ${number} is not valid UTF-8`);
     return text;
   }
   return readScalar(from, field);
@@ -276,7 +278,7 @@ function readScalar(from: Span, { type, kind, number }: Field): unknown {
   if (kind === "uint64") return bits;
   const signed = BigInt.asIntN(64, bits);
   if (kind === "int64") return signed;
-  if (kind === "int") return intOf(signed);
+  if (kind === "int") return clampToInt(signed);
   const name = (type as Names)[value];
   if (name === undefined) throw new MalformedError(`field ${number} has no value ${value}`);
   return name;

@@ -1,5 +1,5 @@
 /**
- * Frees the room of values that were compacted. A round moves what is left in the emptiest files to the current one.
+ * Frees the disk space of values that were compacted. A round moves what is left in the emptiest files to the current one.
  * The next snapshot then writes the whole index, and once that is durable the old files are deleted.
  *
  * A round begins when the files are 1.5 times as large as the values that are kept, and moves at most a fifth of these.
@@ -7,9 +7,9 @@
  */
 import { type Keyspace, visitVersions } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
-import { batchesOf, fileBytesOf, StoredVersion } from "../../store/storedValues.ts";
+import { StoredVersion, sizeInFile, splitIntoBatches } from "../../store/storedValues.ts";
 import type { ValueFiles } from "./valueFiles.ts";
-import { diskBytesOf, type OpenValueFile, openFileOf } from "./valueReader.ts";
+import { getOpenFile, type OpenValueFile, sizeOnDisk } from "./valueReader.ts";
 
 /** Less is not worth a snapshot. */
 const wasteBytesMin = 16_777_216;
@@ -18,7 +18,7 @@ const keptShareMax = 2 / 3;
 const movedShareMax = 1 / 5;
 
 export function isCleaningDue(files: readonly OpenValueFile[], { fileBytes }: Keyspace): boolean {
-  const allBytes = files.reduce((sum, file) => sum + diskBytesOf(file), 0);
+  const allBytes = files.reduce((sum, file) => sum + sizeOnDisk(file), 0);
   return allBytes - fileBytes > wasteBytesMin && fileBytes < allBytes * keptShareMax;
 }
 
@@ -26,7 +26,7 @@ export type CleaningOptions = {
   readonly values: ValueFiles;
   /** The files that the store uses. */
   readonly files: readonly OpenValueFile[];
-  /** The free room on the disk that moved values may take. */
+  /** The free space on the disk that moved values may take. */
   readonly roomBytes: number;
 };
 
@@ -37,8 +37,8 @@ export function* clean(data: Keyspace, options: CleaningOptions): Steps<OpenValu
   const byFile = yield* groupByFile(data);
   const candidates = files
     .map((file) => ({ file, ...(byFile.get(file) ?? { versions: [], bytes: 0 }) }))
-    .filter(({ file, bytes }) => bytes < diskBytesOf(file) * keptShareMax)
-    .sort((a, b) => a.bytes / diskBytesOf(a.file) - b.bytes / diskBytesOf(b.file));
+    .filter(({ file, bytes }) => bytes < sizeOnDisk(file) * keptShareMax)
+    .sort((a, b) => a.bytes / sizeOnDisk(a.file) - b.bytes / sizeOnDisk(b.file));
   byFile.clear();
   const emptied: OpenValueFile[] = [];
   let movedBytes = 0;
@@ -65,7 +65,7 @@ function* moveAll(versions: StoredVersion[], values: ValueFiles): Steps<boolean>
 
 /** @param versions those of one file */
 export function batchesInFileOrder(versions: StoredVersion[]): StoredVersion[][] {
-  return batchesOf(
+  return splitIntoBatches(
     versions.sort((a, b) => a.offset - b.offset),
     batchBytes,
   );
@@ -78,9 +78,9 @@ export function* groupByFile(data: Keyspace): Steps<Map<OpenValueFile, InFile>> 
   const byFile = new Map<OpenValueFile, InFile>();
   yield* visitVersions(data, (version) => {
     if (!(version instanceof StoredVersion)) return;
-    const inFile = byFile.get(openFileOf(version)) ?? { versions: [], bytes: 0 };
-    if (inFile.versions.push(version) === 1) byFile.set(openFileOf(version), inFile);
-    inFile.bytes += fileBytesOf(version);
+    const inFile = byFile.get(getOpenFile(version)) ?? { versions: [], bytes: 0 };
+    if (inFile.versions.push(version) === 1) byFile.set(getOpenFile(version), inFile);
+    inFile.bytes += sizeInFile(version);
   });
   return byFile;
 }

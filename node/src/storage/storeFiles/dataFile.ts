@@ -11,7 +11,7 @@ import { isSystemError } from "../faults.ts";
 
 export const dataFileName = /^[0-9a-f]{24}\.(values|index)$/;
 
-export function drawName(kind: "values" | "index"): string {
+export function randomFileName(kind: "values" | "index"): string {
   return `${randomBytes(12).toString("hex")}.${kind}`;
 }
 
@@ -106,8 +106,8 @@ export class FileReader {
 
 function readInto(descriptor: number, bytes: Buffer, offset: number): Promise<number> {
   return new Promise((resolve, reject) => {
-    read(descriptor, bytes, 0, bytes.length, offset, (error, taken) => {
-      if (error === null) resolve(taken);
+    read(descriptor, bytes, 0, bytes.length, offset, (error, bytesRead) => {
+      if (error === null) resolve(bytesRead);
       else reject(error);
     });
   });

@@ -1,6 +1,6 @@
 /**
  * Fetches the files that another member's manifest names, piece by piece. Each piece is durable before the next one is
- * written, so after an interruption or a restart a file goes on from its last piece, which may be torn. A later manifest
+ * written, so after an interruption or a restart a file resumes from its last piece, which may be torn. A later manifest
  * shares most files with an earlier one, and only the rest is fetched.
  *
  * The index is checked here. Values are checked against it after it has been read (maintenance.ts).
@@ -11,7 +11,7 @@ import type { FetchPiece, PieceRequest } from "../../runtime/state/storeFiles.ts
 import type { Disk } from "../disk.ts";
 import { FileReader, writeInto } from "./dataFile.ts";
 import { type IndexFile, listPieces, type Manifest } from "./manifest.ts";
-import { isPiece } from "./readIndex.ts";
+import { matchesPiece } from "./readIndex.ts";
 
 export type FetchFilesOptions = {
   readonly directory: string;
@@ -46,64 +46,70 @@ export async function fetchFiles(manifest: Manifest, options: FetchFilesOptions)
       }
     }
   }
-  // Wait for all, so that no write is under way when the next attempt begins.
-  for (const ended of await Promise.allSettled(Array.from({ length: filesAtOnce }, work))) {
-    if (ended.status === "rejected") throw ended.reason;
+  // Wait for all, so that no write is in flight when the next attempt begins.
+  for (const result of await Promise.allSettled(Array.from({ length: filesAtOnce }, work))) {
+    if (result.status === "rejected") throw result.reason;
   }
   return isWhole;
 }
 
-type Wanted = PieceRequest & { readonly accepts: (bytes: Uint8Array) => boolean };
+type MissingPiece = PieceRequest & { readonly accepts: (bytes: Uint8Array) => boolean };
 
 function findMissingValues(
   { name, bytes }: Manifest["values"][number],
   { directory, wholeBytes }: FetchFilesOptions,
-): Wanted[] {
-  const wanted: Wanted[] = [];
+): MissingPiece[] {
+  const missing: MissingPiece[] = [];
   const size = statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
   const start = Math.min(size, Math.max(wholeBytes.get(name) ?? 0, size - pieceBytes));
   wholeBytes.set(name, start);
   for (let offset = start; offset < bytes; offset += pieceBytes) {
     const length = Math.min(pieceBytes, bytes - offset);
-    wanted.push({ name, offset, length, hash: "", accepts: (got) => got.length === length });
+    missing.push({
+      name,
+      offset,
+      length,
+      hash: "",
+      accepts: (received) => received.length === length,
+    });
   }
-  return wanted;
+  return missing;
 }
 
 async function findMissingIndex(file: IndexFile, { directory }: FetchFilesOptions) {
-  const wanted: Wanted[] = [];
+  const missing: MissingPiece[] = [];
   const content = new FileReader(directory, file.name);
   for (const piece of listPieces(file)) {
     const { offset, length, hash } = piece;
-    const accepts = (bytes: Uint8Array) => isPiece(piece, bytes);
+    const accepts = (bytes: Uint8Array) => matchesPiece(piece, bytes);
     if (accepts(await content.read(offset, length))) continue;
-    wanted.push({ name: file.name, offset, length, hash, accepts });
+    missing.push({ name: file.name, offset, length, hash, accepts });
   }
   content.close();
-  return wanted;
+  return missing;
 }
 
-/** @param wanted pieces of one file */
+/** @param missing pieces of one file */
 async function fetchPieces(
-  wanted: readonly Wanted[],
+  missing: readonly MissingPiece[],
   options: FetchFilesOptions,
 ): Promise<boolean> {
   const { directory, disk, from, wholeBytes, onFetched } = options;
-  const [first] = wanted;
+  const [first] = missing;
   if (first === undefined) return true;
   let written = 0;
   await writeInto(disk, join(directory, first.name), async (write) => {
-    let coming = from(first);
-    for (const piece of wanted) {
-      const bytes = await coming;
+    let pending = from(first);
+    for (const piece of missing) {
+      const bytes = await pending;
       if (bytes === null || !piece.accepts(bytes)) return;
-      const next = wanted[written + 1];
-      if (next !== undefined) coming = from(next);
+      const next = missing[written + 1];
+      if (next !== undefined) pending = from(next);
       await write(bytes, piece.offset);
       wholeBytes.set(piece.name, piece.offset + bytes.length);
       onFetched(bytes.length);
       written += 1;
     }
   });
-  return written === wanted.length;
+  return written === missing.length;
 }

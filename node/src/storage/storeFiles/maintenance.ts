@@ -1,15 +1,15 @@
 /**
  * The background work on the files of values: cleaning; a check of all values after each start, each snapshot from
- * another member and each find of damage; and further attempts to fetch values that no member has supplied.
+ * another member and each time damage is found; and further attempts to fetch values that no member has supplied.
  *
  * The check finds damage before a client does, and before the other members lose their copies.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { inTurns } from "../../runtime/lib/inTurns.ts";
+import { runInTurns } from "../../runtime/lib/inTurns.ts";
 import type { Log } from "../../runtime/ports.ts";
 import { findVersion, type Keyspace } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
-import { batchesOf, type StoredVersion } from "../../store/storedValues.ts";
+import { type StoredVersion, splitIntoBatches } from "../../store/storedValues.ts";
 import { batchesInFileOrder, clean, groupByFile, isCleaningDue } from "./cleaning.ts";
 import type { Retention } from "./retention.ts";
 import type { ValueFiles } from "./valueFiles.ts";
@@ -17,9 +17,9 @@ import type { ValueFiles } from "./valueFiles.ts";
 export type Maintenance = {
   /** @param mayClean false while the files of the last round still wait for a snapshot */
   run(data: Keyspace, mayClean: boolean): void;
-  /** Has all values checked at the next opportunity, unless a check is under way. */
+  /** Schedules a check of all values, unless one is already running. */
   requestCheck(): void;
-  /** Ends the work under way, because the store is replaced or the node stops. */
+  /** Cancels the work in progress, because the store is replaced or the node stops. */
   cancel(): void;
 };
 
@@ -43,12 +43,12 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   const tasks = new Map<string, Steps<void>>();
   let isCheckDue = false;
   const listFiles = () => [...retention.inUse()].flatMap((name) => values.find(name) ?? []);
-  const rest = (ms: number) => pause(ms, undefined, { ref: false });
+  const sleep = (ms: number) => pause(ms, undefined, { ref: false });
 
   function start(name: string, steps: Steps<void>): void {
     if (tasks.has(name)) return;
     tasks.set(name, steps);
-    inTurns(steps, () => tasks.delete(name), { isWanted: () => tasks.get(name) === steps });
+    runInTurns(steps, () => tasks.delete(name), { isWanted: () => tasks.get(name) === steps });
   }
 
   function* cleanOnce(data: Keyspace): Steps<void> {
@@ -56,16 +56,18 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     const emptied = yield* clean(data, { values, files: listFiles(), roomBytes });
     for (const { name } of emptied) retention.retire(name);
     if (emptied.length > 0) options.onCleaned();
-    else yield rest(retryMs);
+    else yield sleep(retryMs);
   }
 
   function* checkAll(data: Keyspace): Steps<void> {
     const byFile = yield* groupByFile(data);
     for (const [file, { versions }] of byFile) {
       for (const batch of batchesInFileOrder(versions)) {
-        const kept = batch.filter((version) => version.file === file && isKept(data, version));
-        yield* waitFor(values.reader.readAll(kept, ignore));
-        yield rest(checkPauseMs);
+        const retained = batch.filter(
+          (version) => version.file === file && isRetained(data, version),
+        );
+        yield* waitFor(values.reader.readAll(retained, ignore));
+        yield sleep(checkPauseMs);
       }
       byFile.delete(file);
     }
@@ -74,12 +76,14 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   }
 
   function* retryUnavailable(data: Keyspace): Steps<void> {
-    yield rest(retryMs);
-    for (const batch of batchesOf([...unavailable], retriedBytesMax)) {
-      for (const version of batch) if (!isKept(data, version)) unavailable.delete(version);
-      const wanted = batch.filter((version) => unavailable.has(version));
+    yield sleep(retryMs);
+    for (const batch of splitIntoBatches([...unavailable], retriedBytesMax)) {
+      for (const version of batch) if (!isRetained(data, version)) unavailable.delete(version);
+      const stillUnavailable = batch.filter((version) => unavailable.has(version));
       // A repair that cannot write the value back adds it again.
-      yield* waitFor(values.reader.readAll(wanted, (version) => unavailable.delete(version)));
+      yield* waitFor(
+        values.reader.readAll(stillUnavailable, (version) => unavailable.delete(version)),
+      );
     }
   }
 
@@ -96,7 +100,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   };
 }
 
-function isKept(data: Keyspace, version: StoredVersion): boolean {
+function isRetained(data: Keyspace, version: StoredVersion): boolean {
   return findVersion(data, version.key, version.modRevision) === version;
 }
 

@@ -11,7 +11,7 @@ import type { Position } from "../../consensus/state/log.ts";
 import { isManifest, manifestVersion } from "../../store/snapshot.ts";
 import { dataFileName } from "./dataFile.ts";
 
-const whole = z.int().nonnegative();
+const nonNegativeInt = z.int().nonnegative();
 const name = z.string().regex(dataFileName);
 /** More than a piece with the largest record. */
 export const pieceBytesMax = 16_777_216;
@@ -22,17 +22,17 @@ export const pieceBytesMax = 16_777_216;
  */
 const pieceKind = z.enum(["system", "keys", "changes"]);
 const manifestShape = z.object({
-  at: z.object({ data: whole, system: whole, compacted: whole }),
+  at: z.object({ data: nonNegativeInt, system: nonNegativeInt, compacted: nonNegativeInt }),
   /** Each file after the first has the changes since the one before it. Only the last one's `system` counts. */
   index: z.array(
     z.object({
       name,
       /** Kind, length, and SHA-256 in base64. */
-      pieces: z.array(z.tuple([pieceKind, whole.max(pieceBytesMax), z.string()])),
+      pieces: z.array(z.tuple([pieceKind, nonNegativeInt.max(pieceBytesMax), z.string()])),
     }),
   ),
   /** The index refers to these by their number. */
-  values: z.array(z.object({ name, bytes: whole })),
+  values: z.array(z.object({ name, bytes: nonNegativeInt })),
 });
 
 export type Manifest = z.output<typeof manifestShape>;

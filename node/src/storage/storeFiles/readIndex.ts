@@ -1,7 +1,7 @@
 /** Builds the store from a manifest's index. No value in a file is read. */
 import { hash } from "node:crypto";
 import { reader } from "../../store/codec.ts";
-import { compactTo, lay, replayAll } from "../../store/keyspace.ts";
+import { compactTo, replayAll, setBaseVersion } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { emptyStore, historyBegin, type Store } from "../../store/store.ts";
 import type { ValueFile } from "../../store/storedValues.ts";
@@ -34,9 +34,9 @@ export function* readIndex(
   let doneBytes = 0;
   const changes: Version[] = [];
   const buffer = Buffer.allocUnsafeSlow(measureLongestPiece(manifest));
-  const take: Readonly<Record<Piece["kind"], (record: Version) => unknown>> = {
-    system: (record) => lay(store.system, record),
-    keys: (record) => lay(store.data, record),
+  const handlers: Readonly<Record<Piece["kind"], (record: Version) => unknown>> = {
+    system: (record) => setBaseVersion(store.system, record),
+    keys: (record) => setBaseVersion(store.data, record),
     changes: (record) => changes.push(record),
   };
 
@@ -52,14 +52,14 @@ export function* readIndex(
       ? content.readNow(offset, length, buffer)
       : yield* waitFor(content.read(offset, length, buffer));
     content.close();
-    if (!isPiece(piece, bytes)) return false;
+    if (!matchesPiece(piece, bytes)) return false;
     const from = reader(bytes);
-    for (let taken = 1; from.at < length; taken += 1) {
+    for (let recordCount = 1; from.at < length; recordCount += 1) {
       const record = readRecord(from, files);
       if (record === null) return false;
-      take[kind](record);
+      handlers[kind](record);
       if (changes.length === changesAtOnce) yield* replayChanges();
-      if (taken % recordsAtOnce === 0) yield (doneBytes + from.at) / totalBytes;
+      if (recordCount % recordsAtOnce === 0) yield (doneBytes + from.at) / totalBytes;
     }
     return true;
   }
@@ -79,18 +79,18 @@ export function* readIndex(
   return store;
 }
 
-export function isPiece(piece: Piece, bytes: Uint8Array): boolean {
+export function matchesPiece(piece: Piece, bytes: Uint8Array): boolean {
   return hash("sha256", bytes, "base64") === piece.hash;
 }
 
-/** @throws the error of a read: it may pass, and must not cost the member its log */
-export function isIndexWhole(directory: string, manifest: Manifest): boolean {
+/** @throws the error of a read: it may be transient, and must not cost the member its log */
+export function isIndexIntact(directory: string, manifest: Manifest): boolean {
   const buffer = Buffer.allocUnsafeSlow(measureLongestPiece(manifest));
   return manifest.index.every((file) => {
     const content = new FileReader(directory, file.name);
     try {
       return listPieces(file).every((piece) =>
-        isPiece(piece, content.readOrThrow(piece.offset, piece.length, buffer)),
+        matchesPiece(piece, content.readOrThrow(piece.offset, piece.length, buffer)),
       );
     } finally {
       content.close();

@@ -18,12 +18,12 @@ export type Retention = {
   keep(names: readonly string[]): () => void;
   /** Keeps the files of a snapshot until a later one is durable. */
   expect(state: Uint8Array, names: readonly string[]): void;
-  noteDurable(state: Uint8Array, names: readonly string[]): void;
+  markDurable(state: Uint8Array, names: readonly string[]): void;
   /** @returns the names that are not needed */
   selectUnneeded(names: readonly string[]): string[];
 };
 
-type Named = { readonly state: Uint8Array; readonly names: readonly string[] };
+type SnapshotFiles = { readonly state: Uint8Array; readonly names: readonly string[] };
 
 /** @param onRelease called when files may have become unneeded */
 export function createRetention(
@@ -36,7 +36,7 @@ export function createRetention(
   const holds = new Set<string[]>();
   let durable = durableAtStart;
   /** The oldest comes first. */
-  const expected: Named[] = [];
+  const expected: SnapshotFiles[] = [];
 
   function addTo(lists: Set<string[]>, names: string[]): () => void {
     lists.add(names);
@@ -59,7 +59,7 @@ export function createRetention(
     expect(state, names) {
       expected.push({ state, names });
     },
-    noteDurable(state, names) {
+    markDurable(state, names) {
       durable = names;
       expected.splice(0, expected.findIndex((each) => each.state === state) + 1);
       onRelease();

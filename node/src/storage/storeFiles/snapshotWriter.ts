@@ -5,7 +5,7 @@ import { type Steps, waitFor } from "../../store/steps.ts";
 import { historyBegin, type Moment, type Store } from "../../store/store.ts";
 import type { Disk } from "../disk.ts";
 import { isSystemError } from "../faults.ts";
-import { drawName } from "./dataFile.ts";
+import { randomFileName } from "./dataFile.ts";
 import { countIndexBytes, listFiles, type Manifest, sealManifest } from "./manifest.ts";
 import type { Retention } from "./retention.ts";
 import type { ValueFiles } from "./valueFiles.ts";
@@ -17,7 +17,7 @@ export type SnapshotWriter = {
   last(): Manifest | null;
   /** Call this when the store is replaced. A snapshot that is being written is dropped. */
   reset(last: Manifest | null): void;
-  /** Has the next snapshot write the whole index. */
+  /** Makes the next snapshot write the whole index. */
   requestRewrite(): void;
   isRewriteDue(): boolean;
 };
@@ -28,7 +28,7 @@ export type SnapshotWriterOptions = {
   readonly sealKey: Uint8Array;
   readonly values: Pick<ValueFiles, "find" | "appender">;
   readonly retention: Pick<Retention, "hold" | "keep" | "expect">;
-  /** Called with the outcome of writing: null if the disk took everything. */
+  /** Called with the outcome of writing: null if all writes succeeded. */
   readonly onWritten: (error: NodeJS.ErrnoException | null) => void;
 };
 
@@ -59,7 +59,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
   function* write(store: Store, at: Moment, position: Position): Steps<Uint8Array | null> {
     const [resetsBefore, requested] = [resets, rewritesRequested];
     const base = last !== null && !isRewriteDue() && canExtend(last, at) ? last : null;
-    const name = drawName("index");
+    const name = randomFileName("index");
     const releases = [retention.hold(), retention.keep([name])];
     try {
       const manifest = yield* writeFiles(name, { store, at, base });

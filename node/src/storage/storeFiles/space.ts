@@ -1,15 +1,15 @@
-/** The free room on the data directory's disk. */
+/** The free space on the data directory's disk. */
 import { statfs } from "node:fs/promises";
 import { isSystemError } from "../faults.ts";
 
-export type Space = { readonly freeBytes: number; readonly capacityBytes: number };
+export type DiskSpace = { readonly freeBytes: number; readonly capacityBytes: number };
 
 /** Some seconds of writes, two segments of the journal, and a file of values that cleaning fills. */
 const reserveBytesMax = 268_435_456;
 const reserveShareMax = 1 / 8;
 
-/** A disk that cannot be asked counts as large: its writes will show whether it has room. */
-export async function readSpace(directory: string): Promise<Space> {
+/** A disk whose size cannot be read counts as large: its writes will show whether it has room. */
+export async function readDiskSpace(directory: string): Promise<DiskSpace> {
   try {
     const { bavail, blocks, bsize } = await statfs(directory);
     if (blocks > 0) return { freeBytes: bavail * bsize, capacityBytes: blocks * bsize };
@@ -20,6 +20,6 @@ export async function readSpace(directory: string): Promise<Space> {
 }
 
 /** Deleting keys and freeing their files needs the reserve, and room for a second index. */
-export function hasRoom({ freeBytes, capacityBytes }: Space, indexBytes: number): boolean {
+export function hasRoom({ freeBytes, capacityBytes }: DiskSpace, indexBytes: number): boolean {
   return freeBytes >= Math.min(reserveBytesMax, capacityBytes * reserveShareMax) + indexBytes;
 }

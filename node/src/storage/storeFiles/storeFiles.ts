@@ -16,7 +16,7 @@ import type { Store } from "../../store/store.ts";
 import type { StoredVersion } from "../../store/storedValues.ts";
 import type { Disk } from "../disk.ts";
 import { isSystemError, StorageError } from "../faults.ts";
-import type { Persistence } from "../persistence.ts";
+import type { WriteRetrier } from "../persistence.ts";
 import { snapshotPath } from "../snapshots.ts";
 import { listDataFiles } from "./dataFile.ts";
 import { createMaintenance } from "./maintenance.ts";
@@ -24,41 +24,41 @@ import { countIndexBytes, isSealed, listFiles, parseManifest } from "./manifest.
 import { readIndex } from "./readIndex.ts";
 import { createRetention } from "./retention.ts";
 import { createSnapshotWriter } from "./snapshotWriter.ts";
-import { hasRoom, readSpace } from "./space.ts";
+import { hasRoom, readDiskSpace } from "./space.ts";
 import { createTransfer, type TransferOptions } from "./transfer.ts";
 import { createValueFiles } from "./valueFiles.ts";
-import { diskBytesOf } from "./valueReader.ts";
+import { sizeOnDisk } from "./valueReader.ts";
 import { createValueRepair } from "./valueRepair.ts";
 
 /** The journal's side of the files. */
 export type StoreDirectory = {
   readonly files: StoreFiles;
   /** Call this when a snapshot has replaced the one on the disk. */
-  noteDurable(state: Uint8Array): void;
+  markDurable(state: Uint8Array): void;
   close(): Promise<void>;
 };
 
 export type StoreDirectoryOptions = StoreFilesOptions & {
   readonly directory: string;
   readonly disk: Disk;
-  readonly persistence: Persistence;
+  readonly persistence: WriteRetrier;
   readonly log: Log;
   readonly count: Count;
   /** The files that the snapshot on the disk names. */
   readonly durableFiles: readonly string[];
 };
 
-/** A shorter value takes hardly more memory than its hash and its place. */
+/** A shorter value takes hardly more memory than its hash and its location. */
 const storedBytesMin = 256;
 
 export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirectory {
   const { directory, resident } = options;
   const removals = new Set<Promise<unknown>>();
-  const parts = createParts(options, {
+  const components = createComponents(options, {
     onRelease: () => deleteUnneeded(),
     removed: () => Promise.all(removals),
   });
-  const { retention, values, maintenance, writer, transfer, unavailable } = parts;
+  const { retention, values, maintenance, writer, transfer, unavailable } = components;
   let { durableFiles } = options;
   /** Until the store is up to date, unknown files may be the beginning of a transfer. */
   let phase: "starting" | "running" | "closed" = "starting";
@@ -66,7 +66,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
 
   function deleteUnneeded(): void {
     if (phase !== "running") return;
-    for (const name of retention.selectUnneeded(tryListing(directory))) {
+    for (const name of retention.selectUnneeded(listFilesOrNone(directory))) {
       const file = values.find(name);
       if (file === undefined || values.appender.isWritten(file)) remove(name);
       else void values.appender.flush().then((isWritten) => isWritten && deleteUnneeded());
@@ -82,16 +82,16 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
 
   function* read(
     snapshot: Pick<Snapshot, "at" | "state">,
-    decodeOlder: Steps<Store | null>,
+    decodeLegacy: Steps<Store | null>,
   ): Steps<Store | null> {
     const manifest = parseManifest(snapshot.state);
-    const former = [...retention.inUse()];
+    const previousFiles = [...retention.inUse()];
     maintenance.cancel();
     values.appender.endFile();
     writer.reset(null);
     retention.expect(snapshot.state, listFiles(manifest));
     switchStore = () => {
-      for (const name of former) retention.retire(name);
+      for (const name of previousFiles) retention.retire(name);
       for (const { name } of manifest?.values ?? []) retention.use(name);
       writer.reset(manifest);
       unavailable.clear();
@@ -100,11 +100,11 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     if (!isManifest(snapshot.state)) {
       // Each start writes all values of such a snapshot again, and the disk need not have room for the last copy too.
       if (phase === "starting")
-        for (const name of retention.selectUnneeded(tryListing(directory))) remove(name);
-      return yield* decodeOlder;
+        for (const name of retention.selectUnneeded(listFilesOrNone(directory))) remove(name);
+      return yield* decodeLegacy;
     }
     if (manifest === null) return null;
-    if (!isSealed(snapshot.state, snapshot.at, options.sealKey)) throw unsealed(directory);
+    if (!isSealed(snapshot.state, snapshot.at, options.sealKey)) throw unsealedError(directory);
     const files = manifest.values.map(({ name, bytes }) => values.open(name, bytes));
     return (yield* readIndex(manifest, { directory, files })) ?? failOnIndex(directory);
   }
@@ -136,21 +136,21 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     fetch: transfer.fetch,
     readPiece: transfer.readPiece,
     readValues: values.reader.readOwn,
-    hasRoom: async () => hasRoom(await readSpace(directory), countIndex()),
+    hasRoom: async () => hasRoom(await readDiskSpace(directory), countIndex()),
     usage: () => ({
       bytes: [...retention.inUse()]
         .flatMap((name) => values.find(name) ?? [])
-        .reduce((sum, file) => sum + diskBytesOf(file), countIndex()),
+        .reduce((sum, file) => sum + sizeOnDisk(file), countIndex()),
       unavailableValues: unavailable.size,
     }),
   };
 
   return {
     files,
-    noteDurable(state) {
+    markDurable(state) {
       transfer.keepForFetchers(durableFiles);
       durableFiles = listFiles(parseManifest(state));
-      retention.noteDurable(state, durableFiles);
+      retention.markDurable(state, durableFiles);
     },
     async close() {
       phase = "closed";
@@ -161,7 +161,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
   };
 }
 
-function createParts(
+function createComponents(
   options: StoreDirectoryOptions,
   { onRelease, removed }: { readonly onRelease: () => void } & Pick<TransferOptions, "removed">,
 ) {
@@ -176,7 +176,7 @@ function createParts(
   const maintenance = createMaintenance({
     ...shared,
     unavailable,
-    readFreeBytes: async () => (await readSpace(directory)).freeBytes,
+    readFreeBytes: async () => (await readDiskSpace(directory)).freeBytes,
     onCleaned() {
       writer.requestRewrite();
       onRelease();
@@ -198,7 +198,7 @@ function createParts(
 }
 
 /** Files that are not found now are deleted after the next snapshot. */
-function tryListing(directory: string): string[] {
+function listFilesOrNone(directory: string): string[] {
   try {
     return listDataFiles(directory);
   } catch (error) {
@@ -207,7 +207,7 @@ function tryListing(directory: string): string[] {
   }
 }
 
-function unsealed(directory: string): StorageError {
+function unsealedError(directory: string): StorageError {
   const path = snapshotPath(directory);
   return new StorageError(
     { code: "storage.unsealed", path },

@@ -11,7 +11,7 @@ import type { Retention } from "./retention.ts";
 import type { ValueFiles } from "./valueFiles.ts";
 
 export type Transfer = Pick<StoreFiles, "fetch" | "readPiece"> & {
-  /** Lets go of the fetched files, if no snapshot has been offered for a while. */
+  /** Releases the fetched files, if no snapshot has been offered for a while. */
   forgetIfAbandoned(): void;
   /** Call this with the files of a snapshot that is being replaced. A member may be fetching them. */
   keepForFetchers(names: readonly string[]): void;
@@ -25,14 +25,14 @@ export type TransferOptions = {
   readonly retention: Pick<Retention, "keep">;
   readonly log: Pick<Log, "info" | "error">;
   readonly count: Count;
-  /** Called with the outcome of writing: null if the disk took everything. */
+  /** Called with the outcome of writing: null if all writes succeeded. */
   readonly onWritten: (error: NodeJS.ErrnoException | null) => void;
-  /** Resolves when the files that are being deleted are gone. Until then they would pass for fetched ones. */
+  /** Resolves when the files that are being deleted are gone. Until then they could be mistaken for fetched ones. */
   readonly removed: () => Promise<unknown>;
   readonly onDamaged: (name: string) => void;
 };
 
-/** Longer than a leader goes on offering one snapshot. */
+/** Longer than a leader keeps offering one snapshot. */
 const keptMs = 15_000;
 const abandonedMs = 30_000;
 
@@ -54,9 +54,9 @@ export function createTransfer(options: TransferOptions): Transfer {
       return false;
     }
     keptUntilMs = Number.POSITIVE_INFINITY;
-    const releaseFormer = releaseFetched;
+    const releasePrevious = releaseFetched;
     releaseFetched = retention.keep(listFiles(manifest));
-    releaseFormer();
+    releasePrevious();
     const bytes = manifest.values.reduce((sum, file) => sum + file.bytes, 0);
     if (isNew) log.info({ index: at.index, bytes }, "fetching the files of the leader's snapshot");
     const onFetched = (length: number) => count("snapshot_fetched_bytes_total", undefined, length);
@@ -64,9 +64,9 @@ export function createTransfer(options: TransferOptions): Transfer {
       // Some of these files may be this member's own.
       if (!(await values.appender.flush())) return false;
       await options.removed();
-      const findWhole = (name: string) =>
+      const intactBytes = (name: string) =>
         Math.max(wholeBytes.get(name) ?? 0, values.find(name)?.bytes ?? 0);
-      wholeBytes = new Map(manifest.values.map(({ name }) => [name, findWhole(name)]));
+      wholeBytes = new Map(manifest.values.map(({ name }) => [name, intactBytes(name)]));
       const isWhole = await fetchFiles(manifest, { ...options, from, wholeBytes, onFetched });
       if (!isWhole) return false;
       options.onWritten(null);

@@ -5,13 +5,13 @@
 import { join } from "node:path";
 import type { Disk, DiskFile } from "../disk.ts";
 import { StorageError } from "../faults.ts";
-import type { Persistence } from "../persistence.ts";
+import type { WriteRetrier } from "../persistence.ts";
 import type { OpenValueFile } from "./valueReader.ts";
 
 export type ValueAppender = {
   /** Reserves room at the end of the current file. The caller fills `bytes` at once. */
   append(length: number): Appended;
-  /** The bytes at a place that is not written yet; null if it is written. */
+  /** The bytes at an offset that is not written yet; null if it is written. */
   findUnwritten(file: OpenValueFile, offset: number, length: number): Buffer | null;
   isWritten(file: OpenValueFile): boolean;
   /** Later values go into a new file. */
@@ -29,7 +29,7 @@ type Appended = { readonly file: OpenValueFile; readonly offset: number; readonl
 export type ValueAppenderOptions = {
   readonly directory: string;
   readonly disk: Disk;
-  readonly persistence: Pick<Persistence, "until">;
+  readonly persistence: Pick<WriteRetrier, "until">;
   readonly createFile: () => OpenValueFile;
 };
 
@@ -128,7 +128,7 @@ function createBlockWriter({ directory, disk, persistence }: ValueAppenderOption
   }
 
   return {
-    /** Repeats the write until the disk takes it. @returns false if the node stops before */
+    /** Repeats the write until it succeeds. @returns false if the node stops before */
     write: (block: Block) =>
       persistence
         .until(() => attempt(block))

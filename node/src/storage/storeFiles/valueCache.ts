@@ -1,7 +1,7 @@
 /**
  * The values that were written or read last, in a ring of bytes outside the heap. New ones overwrite the oldest.
  *
- * Nothing is tracked for an entry. Its position counts on from lap to lap, so the distance to the ring's end shows
+ * Nothing is tracked for an entry. Positions keep growing across wrap-arounds, so the distance to the ring's end shows
  * whether it is still there.
  */
 import { notCached } from "../../store/storedValues.ts";

@@ -1,9 +1,9 @@
 /** The files of values in a data directory: joins the appender, the cache and the reader. */
 import { hash } from "node:crypto";
-import { bytesOf } from "../../store/bytes.ts";
+import { toBytes } from "../../store/bytes.ts";
 import { StoredVersion, type ValueReader, type ValueWriter } from "../../store/storedValues.ts";
 import { saltBytes } from "../../store/writes.ts";
-import { drawName, FileReader } from "./dataFile.ts";
+import { FileReader, randomFileName } from "./dataFile.ts";
 import type { Retention } from "./retention.ts";
 import {
   createValueAppender,
@@ -22,7 +22,7 @@ export type ValueFiles = {
   readonly appender: ValueAppender;
   readonly reader: CheckedReader;
   readonly store: ValueWriter["store"];
-  /** Copies a value to the current file, and changes its place. @param bytes salt ‖ value */
+  /** Copies a value to the current file, and updates its location. @param bytes salt ‖ value */
   move(version: StoredVersion, bytes: Uint8Array): void;
   /** The file of this name. @param bytes its length is at least this */
   open(name: string, bytes: number): OpenValueFile;
@@ -62,7 +62,7 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
   }
 
   function createFile(): OpenValueFile {
-    const file = open(drawName("values"), 0);
+    const file = open(randomFileName("values"), 0);
     retention.use(file.name);
     return file;
   }
@@ -75,16 +75,16 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
       const { file, offset, bytes } = appender.append(saltBytes + valueBytes);
       bytes.write(version.salt, 0, "latin1");
       bytes.write(version.value, saltBytes, "latin1");
-      const valueHash = knownHash ?? bytesOf(hash("sha256", bytes, "binary"));
+      const valueHash = knownHash ?? toBytes(hash("sha256", bytes, "binary"));
       const stored = new StoredVersion(version, { file, offset, valueBytes, valueHash });
       stored.cachedAt = cache.add(bytes);
       return stored;
     },
     move(version, bytes) {
-      const place = appender.append(bytes.length);
-      place.bytes.set(bytes);
-      version.file = place.file;
-      version.offset = place.offset;
+      const appended = appender.append(bytes.length);
+      appended.bytes.set(bytes);
+      version.file = appended.file;
+      version.offset = appended.offset;
     },
     open,
     find: (name) => files.get(name),

@@ -1,8 +1,8 @@
 /** Reads values from their files, and checks each against the hash in memory. */
 import { hash } from "node:crypto";
 import {
-  fileBytesOf,
   type StoredVersion,
+  sizeInFile,
   type ValueFile,
   type ValueReader,
   ValueUnavailableError,
@@ -21,20 +21,23 @@ export type OpenValueFile = ValueFile & {
 };
 
 /** Gets salt ‖ value, as a view that is valid during the call. */
-export type TakeValue = (version: StoredVersion, bytes: Uint8Array) => void;
+export type OnValue = (version: StoredVersion, bytes: Uint8Array) => void;
 
 export type CheckedReader = Omit<ValueReader, "hold"> & {
   /** Reads from this member's files alone. @returns the versions that are damaged or missing there */
-  readOwn(versions: readonly StoredVersion[], take: TakeValue): Promise<StoredVersion[]>;
+  readOwn(versions: readonly StoredVersion[], onValue: OnValue): Promise<StoredVersion[]>;
   /** The same, but damaged values are repaired. @returns the versions that no member has supplied */
-  readAll(versions: readonly StoredVersion[], take: TakeValue): Promise<StoredVersion[]>;
+  readAll(versions: readonly StoredVersion[], onValue: OnValue): Promise<StoredVersion[]>;
 };
 
 export type ValueReaderOptions = {
   readonly cache: ValueCache;
   readonly findUnwritten: (file: OpenValueFile, offset: number, length: number) => Buffer | null;
   /** @returns the versions that could not be repaired */
-  readonly repair: (damaged: readonly StoredVersion[], take: TakeValue) => Promise<StoredVersion[]>;
+  readonly repair: (
+    damaged: readonly StoredVersion[],
+    onValue: OnValue,
+  ) => Promise<StoredVersion[]>;
 };
 
 /** In place of a position in the cache: the last attempt to load the value has failed. */
@@ -47,28 +50,28 @@ const runBytesMax = 262_144;
 
 export function createValueReader(options: ValueReaderOptions): CheckedReader {
   const { cache, findUnwritten, repair } = options;
-  const inTurn = createLimiter(readsAtOnceMax);
+  const limit = createLimiter(readsAtOnceMax);
   /** At most one for each read at once. New ones would pile up until the garbage collector frees them. */
   const spareBuffers: Buffer[] = [];
   const loading = new Map<StoredVersion, Promise<void>>();
 
-  const unwrittenOf = (version: StoredVersion) =>
-    findUnwritten(openFileOf(version), version.offset, fileBytesOf(version));
+  const readUnwritten = (version: StoredVersion) =>
+    findUnwritten(getOpenFile(version), version.offset, sizeInFile(version));
 
-  const remember: TakeValue = (version, bytes) => {
+  const addToCache: OnValue = (version, bytes) => {
     version.cachedAt = cache.add(bytes);
   };
 
   async function readOwn(
     versions: readonly StoredVersion[],
-    take: TakeValue,
+    onValue: OnValue,
   ): Promise<StoredVersion[]> {
     const damaged: StoredVersion[] = [];
     const onDisk: StoredVersion[] = [];
     for (const version of versions) {
-      const bytes = unwrittenOf(version);
+      const bytes = readUnwritten(version);
       if (bytes === null) onDisk.push(version);
-      else take(version, bytes);
+      else onValue(version, bytes);
     }
     const moved: StoredVersion[] = [];
     async function readRun({ file, start, end, parts }: Run): Promise<void> {
@@ -76,27 +79,27 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
       const into = end - start <= buffer.length ? buffer : undefined;
       const read = await file.content.read(start, end - start, into);
       for (const { version, offset } of parts) {
-        const bytes = read.subarray(offset - start, offset - start + fileBytesOf(version));
-        if (isValueOf(version, bytes)) take(version, bytes);
+        const bytes = read.subarray(offset - start, offset - start + sizeInFile(version));
+        if (matchesValueHash(version, bytes)) onValue(version, bytes);
         else (version.file === file ? damaged : moved).push(version);
       }
       spareBuffers.push(buffer);
     }
-    await Promise.all(findRuns(onDisk).map((run) => inTurn(() => readRun(run))));
-    // Cleaning may have deleted their former file while the read waited.
-    return moved.length === 0 ? damaged : [...damaged, ...(await readOwn(moved, take))];
+    await Promise.all(findRuns(onDisk).map((run) => limit(() => readRun(run))));
+    // Cleaning may have deleted their previous file while the read waited.
+    return moved.length === 0 ? damaged : [...damaged, ...(await readOwn(moved, onValue))];
   }
 
-  async function readAll(versions: readonly StoredVersion[], take: TakeValue) {
-    const damaged = await readOwn(versions, take);
-    return damaged.length === 0 ? damaged : repair(damaged, take);
+  async function readAll(versions: readonly StoredVersion[], onValue: OnValue) {
+    const damaged = await readOwn(versions, onValue);
+    return damaged.length === 0 ? damaged : repair(damaged, onValue);
   }
 
   /** Many clients may want the same value at once. */
   async function load(versions: readonly StoredVersion[]): Promise<void> {
     const others = new Set(versions.flatMap((version) => loading.get(version) ?? []));
     const own = versions.filter((version) => !loading.has(version));
-    const done = readAll(own, remember).then((lost) => {
+    const done = readAll(own, addToCache).then((lost) => {
       for (const version of own) loading.delete(version);
       for (const version of lost) version.cachedAt = unavailable;
     });
@@ -107,10 +110,10 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
   /** @returns null if the value is damaged or missing */
   function readNow(version: StoredVersion): Buffer | null {
     if (version.cachedAt === unavailable) return null;
-    const unwritten = unwrittenOf(version);
+    const unwritten = readUnwritten(version);
     if (unwritten !== null) return unwritten;
-    const bytes = openFileOf(version).content.readNow(version.offset, fileBytesOf(version));
-    return isValueOf(version, bytes) ? bytes : null;
+    const bytes = getOpenFile(version).content.readNow(version.offset, sizeInFile(version));
+    return matchesValueHash(version, bytes) ? bytes : null;
   }
 
   return {
@@ -122,7 +125,7 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
         void load([version]);
         throw new ValueUnavailableError(version.modRevision);
       }
-      remember(version, bytes);
+      addToCache(version, bytes);
       return bytes.toString("latin1", start, end);
     },
     isCached: (version) => cache.has(version.cachedAt),
@@ -132,16 +135,16 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
   };
 }
 
-export function isValueOf(version: StoredVersion, bytes: Uint8Array): boolean {
+export function matchesValueHash(version: StoredVersion, bytes: Uint8Array): boolean {
   return hash("sha256", bytes, "binary") === version.valueHash;
 }
 
-export function diskBytesOf({ bytes, foundBytes }: OpenValueFile): number {
+export function sizeOnDisk({ bytes, foundBytes }: OpenValueFile): number {
   return Math.max(bytes, foundBytes);
 }
 
 /** Only this folder creates files of values. */
-export function openFileOf({ file }: StoredVersion): OpenValueFile {
+export function getOpenFile({ file }: StoredVersion): OpenValueFile {
   return file as OpenValueFile;
 }
 
@@ -155,7 +158,7 @@ type Run = {
 
 function findRuns(versions: readonly StoredVersion[]): Run[] {
   const runs: Run[] = [];
-  for (const [file, inFile] of Map.groupBy(versions, openFileOf)) {
+  for (const [file, inFile] of Map.groupBy(versions, getOpenFile)) {
     let run: Run | null = null;
     for (const version of inFile.sort((a, b) => a.offset - b.offset)) {
       const { offset } = version;
@@ -163,7 +166,7 @@ function findRuns(versions: readonly StoredVersion[]): Run[] {
         run = { file, start: offset, end: offset, parts: [] };
         runs.push(run);
       }
-      run.end = offset + fileBytesOf(version);
+      run.end = offset + sizeInFile(version);
       run.parts.push({ version, offset });
     }
   }
@@ -172,15 +175,15 @@ function findRuns(versions: readonly StoredVersion[]): Run[] {
 
 function createLimiter(atOnceMax: number) {
   const waiting: (() => void)[] = [];
-  let underWay = 0;
+  let inFlight = 0;
   return async <Result>(work: () => Promise<Result>): Promise<Result> => {
-    if (underWay < atOnceMax) underWay += 1;
+    if (inFlight < atOnceMax) inFlight += 1;
     else await new Promise<void>((resolve) => waiting.push(resolve));
     try {
       return await work();
     } finally {
       const next = waiting.shift();
-      if (next === undefined) underWay -= 1;
+      if (next === undefined) inFlight -= 1;
       else next();
     }
   };

@@ -1,15 +1,15 @@
-/** Reports damaged values, fetches them from other members, and writes them back to their places. */
+/** Reports damaged values, fetches them from other members, and writes them back to their files. */
 import type { Count, Log } from "../../runtime/ports.ts";
 import type { FetchValues } from "../../runtime/state/storeFiles.ts";
-import { batchesOf, type StoredVersion } from "../../store/storedValues.ts";
+import { type StoredVersion, splitIntoBatches } from "../../store/storedValues.ts";
 import type { Disk } from "../disk.ts";
 import { isSystemError } from "../faults.ts";
 import { writeInto } from "./dataFile.ts";
 import {
-  isValueOf,
+  getOpenFile,
+  matchesValueHash,
+  type OnValue,
   type OpenValueFile,
-  openFileOf,
-  type TakeValue,
   type ValueReaderOptions,
 } from "./valueReader.ts";
 
@@ -47,14 +47,14 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
     return true;
   }
 
-  async function fetchBatch(batch: readonly StoredVersion[], take: TakeValue) {
+  async function fetchBatch(batch: readonly StoredVersion[], onValue: OnValue) {
     const missing = new Set(batch);
     const fetched: Fetched[] = [];
     await fetchValues(batch, (version, bytes) => {
-      if (!isValueOf(version, bytes)) return false;
+      if (!matchesValueHash(version, bytes)) return false;
       missing.delete(version);
-      fetched.push({ version, file: openFileOf(version), offset: version.offset, bytes });
-      take(version, bytes);
+      fetched.push({ version, file: getOpenFile(version), offset: version.offset, bytes });
+      onValue(version, bytes);
       return true;
     });
     for (const [file, values] of Map.groupBy(fetched, (each) => each.file)) {
@@ -80,9 +80,9 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
     }
   }
 
-  return async (damaged, take) => {
+  return async (damaged, onValue) => {
     // A late reader's value is fetched too, but its file was deleted on purpose.
-    const isNeeded = (version: StoredVersion) => !openFileOf(version).isDeleted;
+    const isNeeded = (version: StoredVersion) => !getOpenFile(version).isDeleted;
     const found = damaged.filter((version) => isNeeded(version) && !unavailable.has(version));
     count("values_damaged_total", undefined, found.length);
     if (found.length > 0) options.onFound();
@@ -93,8 +93,8 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
       );
     }
     const lost: StoredVersion[] = [];
-    for (const batch of batchesOf(damaged, requestBytesMax)) {
-      for (const version of await fetchBatch(batch, take)) lost.push(version);
+    for (const batch of splitIntoBatches(damaged, requestBytesMax)) {
+      for (const version of await fetchBatch(batch, onValue)) lost.push(version);
     }
     const needed = lost.filter(isNeeded);
     for (const version of needed) unavailable.add(version);
@@ -113,7 +113,7 @@ function describe(versions: readonly StoredVersion[]): object {
   const [first] = versions;
   return {
     values: versions.length,
-    file: first && openFileOf(first).content.path,
+    file: first && getOpenFile(first).content.path,
     offset: first?.offset,
     revision: first?.modRevision,
   };

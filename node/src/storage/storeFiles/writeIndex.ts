@@ -51,7 +51,7 @@ export function* writeIndex(
   const to = writer();
   let offset = 0;
 
-  function numberOf({ name }: ValueFile): number {
+  function fileNumber({ name }: ValueFile): number {
     const known = numbers.get(name);
     if (known !== undefined) return known;
     numbers.set(name, numbers.size);
@@ -67,12 +67,12 @@ export function* writeIndex(
   }
 
   function* writeList(kind: PieceKind, records: Iterable<Version | null>): Steps<void> {
-    let taken = 0;
+    let recordCount = 0;
     for (const record of records) {
-      if (record !== null) writeRecord(to, record, numberOf);
-      taken += 1;
+      if (record !== null) writeRecord(to, record, fileNumber);
+      recordCount += 1;
       if (to.length >= pieceBytes) yield* endPiece(kind);
-      else if (record === null || taken % recordsAtOnce === 0) yield;
+      else if (record === null || recordCount % recordsAtOnce === 0) yield;
     }
     if (to.length > 0) yield* endPiece(kind);
   }

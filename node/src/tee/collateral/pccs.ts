@@ -13,7 +13,7 @@ import http from "node:http";
 import https from "node:https";
 import { checkServerIdentity, rootCertificates } from "node:tls";
 import { z } from "zod";
-import { answerTo, bodyOf } from "../../runtime/calls/answerTo.ts";
+import { readResponseBody, waitForResponse } from "../../runtime/calls/answerTo.ts";
 import type { Certificate } from "../quote/certificates.ts";
 import { childrenOf, type Der, readDer } from "../quote/der.ts";
 import type { Model } from "../quote/pck.ts";
@@ -144,9 +144,9 @@ async function request(
   const request = () =>
     url.startsWith("https:") ? https.get(url, { signal, ...trust }) : http.get(url, { signal });
   try {
-    const incoming = await answerTo(request());
+    const incoming = await waitForResponse(request());
     const { statusCode: status = 0, headers } = incoming;
-    return { status, headers, body: await bodyOf(incoming, answerBytesMax) };
+    return { status, headers, body: await readResponseBody(incoming, answerBytesMax) };
   } catch (error) {
     if (signal.aborted) throw new Error("no answer in time");
     // Node's message advises to change the whole machine's authorities.

@@ -21,11 +21,11 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import type { Log } from "../../runtime/ports.ts";
-import { textOf } from "../../textFile.ts";
+import { decodeText } from "../../textFile.ts";
 
 /** @param bytes the file's content, which a person may have brought back from a backup @throws Error */
 function walletSecretOf(bytes: Uint8Array): string {
-  const secret = textOf(bytes).trim();
+  const secret = decodeText(bytes).trim();
   if (!/^[0-9a-f]{64}$/.test(secret)) throw new Error("expected 64 lower-case hex digits");
   return secret;
 }

@@ -1,17 +1,17 @@
 /** Opens a stream's own connection to another member's port for members. */
 import { connect, createSecureContext, type TLSSocket } from "node:tls";
 import type { Boot, BootKey, MemberId } from "../../consensus/state/ids.ts";
-import { secured, targetOf } from "../dialler.ts";
-import { type BootIdentity, keyOfCertificate, tlsOptions } from "../identity.ts";
+import { parseTarget, waitForTlsHandshake } from "../dialler.ts";
+import { type BootIdentity, readCertificateKey, tlsOptions } from "../identity.ts";
 import type { Limits } from "../limits.ts";
 import { streamProtocol } from "../listener.ts";
 import { readLine } from "./ends.ts";
 
-const answers = ["not-a-member", "not-shared", "full", "no-listener"] as const;
+const remoteRefusals = ["not-a-member", "not-shared", "full", "no-listener"] as const;
 /** Why a member does not take a stream. */
-export type Answer = (typeof answers)[number];
+export type RemoteRefusal = (typeof remoteRefusals)[number];
 /** Why a stream was not opened; a label of the metric. */
-export type Refusal = Answer | "unreachable" | "old-release";
+export type Refusal = RemoteRefusal | "unreachable" | "old-release";
 export const accepted = "ok";
 
 export type Dialled = { readonly boot: Boot; readonly socket: TLSSocket };
@@ -21,28 +21,28 @@ export type DialOptions = {
   readonly identity: BootIdentity;
   readonly limits: Pick<Limits, "connectMs" | "helloMs" | "streamDialsMax">;
   /** The attested boot of a member, and its address; null if it may get no streams now. */
-  readonly wayTo: (member: MemberId) => { boot: Boot; peerEndpoint: string } | null;
+  readonly findRoute: (member: MemberId) => { boot: Boot; peerEndpoint: string } | null;
 };
 
-export function createDial({ identity, limits, wayTo }: DialOptions): Dial {
+export function createDial({ identity, limits, findRoute: wayTo }: DialOptions): Dial {
   const tls = tlsOptions(identity);
   const secureContext = createSecureContext(tls);
-  const inTurn = createTurns(limits.streamDialsMax);
+  const limit = createConcurrencyLimiter(limits.streamDialsMax);
   /** Boots that do not know streams. They count each try as a stranger, so they are not asked again. */
   const oldBoots = new Map<MemberId, BootKey>();
 
   async function connectTo(member: MemberId): Promise<Dialled | Refusal> {
-    const way = wayTo(member);
-    const target = way && targetOf(way.peerEndpoint);
-    if (way === null || target === null) return "unreachable";
-    const { boot } = way;
+    const route = wayTo(member);
+    const target = route && parseTarget(route.peerEndpoint);
+    if (route === null || target === null) return "unreachable";
+    const { boot } = route;
     if (oldBoots.get(member) === boot.bootKey) return "old-release";
     const socket = connect({ ...target, ...tls, secureContext, ALPNProtocols: [streamProtocol] });
     // Node.js leaves a connection open whose bytes TLS cannot read.
     socket.on("error", () => socket.destroy());
-    const failure = await secured(socket, limits);
+    const failure = await waitForTlsHandshake(socket, limits);
     const isBoot =
-      failure === null && keyOfCertificate(socket.getPeerX509Certificate()) === boot.bootKey;
+      failure === null && readCertificateKey(socket.getPeerX509Certificate()) === boot.bootKey;
     if (isBoot && socket.alpnProtocol === streamProtocol) return { boot, socket };
     socket.destroy();
     if (!isBoot) return "unreachable";
@@ -51,18 +51,18 @@ export function createDial({ identity, limits, wayTo }: DialOptions): Dial {
   }
 
   return async (member, line) => {
-    const dialled = await inTurn(member, () => connectTo(member));
+    const dialled = await limit(member, () => connectTo(member));
     if (typeof dialled === "string") return dialled;
     dialled.socket.write(`${line}\n`);
-    const answer = await readLine(dialled.socket, limits.helloMs + limits.connectMs);
-    if (answer === accepted) return dialled;
+    const response = await readLine(dialled.socket, limits.helloMs + limits.connectMs);
+    if (response === accepted) return dialled;
     dialled.socket.destroy();
-    return answers.find((known) => known === answer) ?? "unreachable";
+    return remoteRefusals.find((known) => known === response) ?? "unreachable";
   };
 }
 
 /** Runs at most `runningMax` tasks for each member at once, and the others in order. */
-function createTurns(runningMax: number) {
+function createConcurrencyLimiter(runningMax: number) {
   const queues = new Map<MemberId, { running: number; readonly waiting: (() => void)[] }>();
   return async <Result>(member: MemberId, task: () => Promise<Result>): Promise<Result> => {
     const queue = queues.get(member) ?? { running: 0, waiting: [] };

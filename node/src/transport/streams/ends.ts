@@ -1,14 +1,14 @@
 /**
  * The two kinds of connection that a stream joins: a program's own, and one between two members.
  *
- * Between members, each side first sends a line: the dialling side names what it wants, and the other one answers.
+ * Between members, each side first sends a line: the dialling side names what it wants, and the other one responds.
  * Pieces follow, each after its length as a big-endian u32. Two lengths have no bytes: one keeps an idle connection
  * open, and one ends a direction. Hosts can close a TCP connection, but cannot write that mark. So a stream that was
  * cut short never looks complete, and half-close does not depend on the gateways on the way.
  */
 import type { Socket } from "node:net";
 
-export type End = {
+export type StreamEnd = {
   readonly socket: Socket;
   /** Starts to read. `onEnd` is called once the other side has sent all that it meant to. */
   read(onPiece: (piece: Buffer) => void, onEnd: () => void): void;
@@ -27,7 +27,7 @@ const endMark = 0xffff_ffff;
 const lineBytesMax = 255;
 
 /** @param socket with `allowHalfOpen` */
-export function plainEnd(socket: Socket): End {
+export function createLocalEnd(socket: Socket): StreamEnd {
   return {
     socket,
     read: (onPiece, onEnd) => {
@@ -48,7 +48,7 @@ export function reset(socket: Socket): void {
   else socket.resetAndDestroy();
 }
 
-export function memberEnd(socket: Socket): End {
+export function createMemberEnd(socket: Socket): StreamEnd {
   let hasSentEnd = false;
   let hasReadEnd = false;
   const closeIfDone = () => hasSentEnd && hasReadEnd && socket.end();

@@ -1,16 +1,16 @@
-/** The ports at which connections enter streams. */
+/** Listens on the ports at which local connections enter streams (the entrances). */
 import { createServer, type Server } from "node:net";
-import type { Address, Entrance, Entrances } from "../../framework/streams.ts";
+import type { Address, StreamListener, StreamListeners } from "../../framework/streams.ts";
 import type { Rejections } from "../rejections.ts";
 import { reset } from "./ends.ts";
 import type { Streams } from "./streams.ts";
 
-export function createEntrances(
+export function createStreamListeners(
   streams: Pick<Streams, "pass">,
   failed: Rejections["failed"],
-): Entrances {
+): StreamListeners {
   const servers = new Map<string, Server>();
-  let entrances = new Map<string, Entrance>();
+  let entrances = new Map<string, StreamListener>();
 
   function listen(address: string, { host, port }: Address): Promise<void> {
     const options = { allowHalfOpen: true, pauseOnConnect: true, noDelay: true, keepAlive: true };
@@ -32,8 +32,8 @@ export function createEntrances(
   }
 
   return {
-    async set(wanted) {
-      entrances = new Map(wanted.map((each) => [`${each.host}:${each.port}`, each]));
+    async set(configured) {
+      entrances = new Map(configured.map((each) => [`${each.host}:${each.port}`, each]));
       for (const [address, server] of servers) {
         if (entrances.has(address)) continue;
         servers.delete(address);

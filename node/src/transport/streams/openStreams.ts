@@ -2,11 +2,11 @@
 import type { Boot } from "../../consensus/state/ids.ts";
 import type { Limits } from "../limits.ts";
 import type { StreamAccess } from "../peers.ts";
-import type { End } from "./ends.ts";
+import type { StreamEnd } from "./ends.ts";
 
 export type Stream = {
-  readonly near: End;
-  readonly far: End;
+  readonly near: StreamEnd;
+  readonly far: StreamEnd;
   /** null if both ends are at this member. */
   readonly boot: Boot | null;
 };

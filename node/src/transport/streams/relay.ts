@@ -1,5 +1,5 @@
 /** Copies bytes between two connections, no faster than each is read, and without holding up the node's thread. */
-import type { End } from "./ends.ts";
+import type { StreamEnd } from "./ends.ts";
 
 /** Limits what all streams together copy in one turn of the event loop, so that heartbeats and the log get theirs. */
 export type Pacer = {
@@ -45,7 +45,7 @@ export function createPacer(): Pacer {
 
 export type RelayOptions = {
   readonly pacer: Pacer;
-  readonly onBytes: (from: End, bytes: number) => void;
+  readonly onBytes: (from: StreamEnd, bytes: number) => void;
 };
 
 /**
@@ -53,12 +53,16 @@ export type RelayOptions = {
  *
  * @returns resolves once both connections are closed
  */
-export async function relay(one: End, other: End, options: RelayOptions): Promise<void> {
+export async function relay(
+  one: StreamEnd,
+  other: StreamEnd,
+  options: RelayOptions,
+): Promise<void> {
   let directionsOpen = 2;
   const onEnd = () => {
     directionsOpen -= 1;
   };
-  async function serve(from: End, to: End): Promise<void> {
+  async function serve(from: StreamEnd, to: StreamEnd): Promise<void> {
     if (!from.socket.destroyed) {
       const closed = new Promise((resolve) => from.socket.once("close", resolve));
       copy(from, to, options, onEnd);
@@ -69,7 +73,12 @@ export async function relay(one: End, other: End, options: RelayOptions): Promis
   await Promise.all([serve(one, other), serve(other, one)]);
 }
 
-function copy(from: End, to: End, { pacer, onBytes }: RelayOptions, onEnd: () => void): void {
+function copy(
+  from: StreamEnd,
+  to: StreamEnd,
+  { pacer, onBytes }: RelayOptions,
+  onEnd: () => void,
+): void {
   let isWaiting = false;
   function resume(): void {
     // More pieces of the last chunk may have filled the buffer meanwhile.

@@ -8,7 +8,7 @@ import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import type { MemberId } from "../../consensus/state/ids.ts";
 import type { Rejections } from "../rejections.ts";
-import { createEntrances } from "./entrances.ts";
+import { createStreamListeners } from "./entrances.ts";
 import type { Streams } from "./streams.ts";
 
 export type SharedPortsOptions = {
@@ -29,7 +29,7 @@ export type SharedPortsOptions = {
   readonly signal: AbortSignal;
 };
 
-const lookMs = 500;
+const pollIntervalMs = 500;
 const slotCount = 256;
 
 /** Resolves once the signal has aborted, and the entrances are closed. */
@@ -43,14 +43,14 @@ export async function sharePorts(options: SharedPortsOptions): Promise<void> {
       return { host: "127.0.0.1", port: targetPort + (addsSlot ? slot : 0) };
     });
   }
-  const entrances = createEntrances(streams, failed);
+  const entrances = createStreamListeners(streams, failed);
   /** null until the file is written or removed: an earlier process may have left one with another slot. */
   let slotInFile: number | undefined | null = null;
   while (!signal.aborted) {
     // Clients with a list of hosts try the next one if a connection is refused, but not after a reset.
-    const reached = members().filter(({ id }) => streams.reaches(id));
+    const reachable = members().filter(({ id }) => streams.reaches(id));
     await entrances.set(
-      reached.flatMap(({ id, slot }) =>
+      reachable.flatMap(({ id, slot }) =>
         ports.map(({ name, port }) => ({
           host: `${network}.${slot}`,
           port,
@@ -61,17 +61,17 @@ export async function sharePorts(options: SharedPortsOptions): Promise<void> {
     );
     const slot = ownSlot();
     try {
-      if (file !== null && slot !== slotInFile) await tellSlot(file, slot, options);
+      if (file !== null && slot !== slotInFile) await writeSlotFile(file, slot, options);
       slotInFile = slot;
     } catch (error) {
       failed("writing SHARED_PORTS_FILE", file ?? "", String(error));
     }
-    await pause(lookMs, undefined, { signal }).catch(() => undefined);
+    await pause(pollIntervalMs, undefined, { signal }).catch(() => undefined);
   }
   await entrances.set([]);
 }
 
-async function tellSlot(
+async function writeSlotFile(
   file: string,
   slot: number | undefined,
   { ports, network }: SharedPortsOptions,
@@ -79,7 +79,9 @@ async function tellSlot(
   if (slot === undefined) return await rm(file, { force: true });
   const hosts = await readFile("/etc/hosts", "utf8").catch(() => "");
   const names = ports.map(({ name }) => name);
-  await writeFile(`${file}.new`, memberVariables({ names, network, slot, hosts }), { mode: 0o644 });
+  await writeFile(`${file}.new`, formatMemberVariables({ names, network, slot, hosts }), {
+    mode: 0o644,
+  });
   await rename(`${file}.new`, file);
 }
 
@@ -87,7 +89,7 @@ async function tellSlot(
  * Lines for a shell. A program gets a name only if `hosts` has it for every slot, and the address otherwise. It will
  * tell the others that name, and any that is missing there would be asked of the host's DNS.
  */
-export function memberVariables(member: {
+export function formatMemberVariables(member: {
   readonly names: readonly string[];
   readonly network: string;
   readonly slot: number;

@@ -5,24 +5,24 @@
  * quote: both ends show their boot keys, and a key counts only while the channel of its attested boot is open. The
  * dialling side sends a name, never an address. The other side alone decides where a name leads.
  *
- * **Safety assumes** that `bootOf` returns only the boot that counts for a present member.
+ * **Safety assumes** that `findBoot` returns only the boot that counts for a present member.
  */
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Boot, type BootKey, type MemberId, memberId } from "../../consensus/state/ids.ts";
-import type { Address, Find, Route } from "../../framework/streams.ts";
+import type { Address, FindTarget, Route } from "../../framework/streams.ts";
 import type { Count } from "../../runtime/ports.ts";
 import type { BootIdentity } from "../identity.ts";
 import type { Limits } from "../limits.ts";
 import type { StreamAccess } from "../peers.ts";
-import { type Answer, accepted, createDial, type Refusal } from "./dial.ts";
-import { type End, memberEnd, plainEnd, readLine, reset } from "./ends.ts";
+import { accepted, createDial, type Refusal, type RemoteRefusal } from "./dial.ts";
+import { createLocalEnd, createMemberEnd, readLine, reset, type StreamEnd } from "./ends.ts";
 import { createOpenStreams } from "./openStreams.ts";
 import { createPacer, relay } from "./relay.ts";
 
 export type Streams = {
   /** Lets members open streams to this name here. Names have no spaces, and each has its own bounds and metrics. */
-  offer(name: string, find: Find): void;
+  offer(name: string, find: FindTarget): void;
   /**
    * Passes a connection to the first route that takes it. If none does, the connection is reset.
    *
@@ -39,38 +39,38 @@ export type StreamsOptions = {
   readonly identity: BootIdentity;
   readonly self: MemberId;
   readonly access: StreamAccess;
-  /** The boot that counts for a member; null if it is no member, is revoked, or its attestation is refused. */
-  readonly bootOf: (member: MemberId) => BootKey | null;
+  /** The boot that counts for a member; null if it is not a member, is revoked, or its attestation is refused. */
+  readonly findBoot: (member: MemberId) => BootKey | null;
   readonly count: Count;
 };
 
 /** A stream's other end. `boot` is null if that is at this member. */
-type Far = { readonly end: End; readonly boot: Boot | null };
+type RemoteEnd = { readonly end: StreamEnd; readonly boot: Boot | null };
 type Side = "entrance" | "exit";
 
 export function createStreams(options: StreamsOptions): Streams {
   const { identity, self, access, count } = options;
   const { limits, rejections } = access;
-  const offers = new Map<string, Find>();
+  const offers = new Map<string, FindTarget>();
   const pacer = createPacer();
-  const places = createPlaces(limits.streamsMax, count);
+  const limiter = createStreamLimiter(limits.streamsMax, count);
   const isCurrent = (boot: Boot) =>
-    options.bootOf(boot.member) === boot.bootKey && options.bootOf(self) === identity.bootKey;
+    options.findBoot(boot.member) === boot.bootKey && options.findBoot(self) === identity.bootKey;
   const open = createOpenStreams({ limits, isCurrent, access });
   function wayTo(member: MemberId) {
-    const way = access.wayTo(member);
-    return way !== null && isCurrent(way.boot) ? way : null;
+    const route = access.findRoute(member);
+    return route !== null && isCurrent(route.boot) ? route : null;
   }
-  const dial = createDial({ identity, limits, wayTo });
+  const dial = createDial({ identity, limits, findRoute: wayTo });
   access.onStream((key, socket) => void receive(key, socket));
 
   async function pass(socket: Socket, name: string, routes: readonly Route[]): Promise<void> {
     socket.on("error", () => socket.destroy());
-    const refusal = await places.hold(name, "entrance", async () => {
+    const refusal = await limiter.hold(name, "entrance", async () => {
       let last: Refusal = "no-listener";
       for (const route of routes) {
-        const far = await reach(name, route);
-        if (typeof far !== "string") return await carry(socket, far, name, "entrance");
+        const far = await openRoute(name, route);
+        if (typeof far !== "string") return await relayStream(socket, far, name, "entrance");
         rejections.failed(`a stream to ${name}`, route.member, far);
         last = far;
       }
@@ -79,15 +79,15 @@ export function createStreams(options: StreamsOptions): Streams {
     if (refusal !== null) reset(socket);
   }
 
-  async function reach(name: string, { member, target }: Route): Promise<Far | Refusal> {
+  async function openRoute(name: string, { member, target }: Route): Promise<RemoteEnd | Refusal> {
     const found =
       member === self
-        ? await exitFor(name, target)
+        ? await connectToTarget(name, target)
         : await dial(memberId(member), `${name} ${target}`);
     if (typeof found === "string") return found;
     return "boot" in found
-      ? { end: memberEnd(found.socket), boot: found.boot }
-      : { end: plainEnd(found), boot: null };
+      ? { end: createMemberEnd(found.socket), boot: found.boot }
+      : { end: createLocalEnd(found), boot: null };
   }
 
   async function receive(key: BootKey, socket: TLSSocket): Promise<void> {
@@ -96,16 +96,16 @@ export function createStreams(options: StreamsOptions): Streams {
     if (boot === null || !isCurrent(boot)) return refuse(socket, "not-a-member", limits);
     const [name = "", target = ""] = (await readLine(socket, limits.helloMs))?.split(" ") ?? [];
     if (!offers.has(name)) return refuse(socket, "not-shared", limits);
-    const refusal = await places.hold(name, "exit", async () => {
-      const exit = await exitFor(name, target);
+    const refusal = await limiter.hold(name, "exit", async () => {
+      const exit = await connectToTarget(name, target);
       if (typeof exit === "string") return exit;
       socket.write(`${accepted}\n`);
-      return await carry(exit, { end: memberEnd(socket), boot }, name, "exit");
+      return await relayStream(exit, { end: createMemberEnd(socket), boot }, name, "exit");
     });
     if (refusal !== null) refuse(socket, refusal, limits);
   }
 
-  async function exitFor(name: string, target: string): Promise<Socket | Answer> {
+  async function connectToTarget(name: string, target: string): Promise<Socket | RemoteRefusal> {
     try {
       const address = (await offers.get(name)?.(target)) ?? null;
       return address === null ? "not-shared" : await connectTo(address, limits.connectMs);
@@ -114,14 +114,19 @@ export function createStreams(options: StreamsOptions): Streams {
     }
   }
 
-  async function carry(socket: Socket, far: Far, name: string, side: Side): Promise<null> {
+  async function relayStream(
+    socket: Socket,
+    far: RemoteEnd,
+    name: string,
+    side: Side,
+  ): Promise<null> {
     count("streams_total", { name, side, outcome: "opened" });
-    const near = plainEnd(socket);
+    const near = createLocalEnd(socket);
     const [sent, received] = [
       { name, side, direction: "sent" },
       { name, side, direction: "received" },
     ];
-    const onBytes = (from: End, bytes: number) =>
+    const onBytes = (from: StreamEnd, bytes: number) =>
       count("stream_bytes_total", from === near ? sent : received, bytes);
     const forget = open.add({ near, far: far.end, boot: far.boot });
     await relay(near, far.end, { pacer, onBytes }).finally(forget);
@@ -137,17 +142,21 @@ export function createStreams(options: StreamsOptions): Streams {
 }
 
 /** Bounds the streams of each name and side, also those that are still being opened. */
-function createPlaces(streamsMax: number, count: Count) {
-  const held = new Map<string, number>();
+function createStreamLimiter(streamsMax: number, count: Count) {
+  const openCounts = new Map<string, number>();
   function add(name: string, side: Side, by: number): void {
-    held.set(`${name} ${side}`, (held.get(`${name} ${side}`) ?? 0) + by);
+    openCounts.set(`${name} ${side}`, (openCounts.get(`${name} ${side}`) ?? 0) + by);
     count("streams", { name, side }, by);
   }
   return {
     /** @param run resolves with null once the stream is over, or with why there was none */
-    async hold<Why extends Refusal>(name: string, side: Side, run: () => Promise<Why | null>) {
-      let outcome: Why | "full" | null = "full";
-      if ((held.get(`${name} ${side}`) ?? 0) < streamsMax) {
+    async hold<Reason extends Refusal>(
+      name: string,
+      side: Side,
+      run: () => Promise<Reason | null>,
+    ) {
+      let outcome: Reason | "full" | null = "full";
+      if ((openCounts.get(`${name} ${side}`) ?? 0) < streamsMax) {
         add(name, side, 1);
         outcome = await run().finally(() => add(name, side, -1));
       }
@@ -157,9 +166,13 @@ function createPlaces(streamsMax: number, count: Count) {
   };
 }
 
-function refuse(socket: TLSSocket, answer: Answer, { closeMs }: Pick<Limits, "closeMs">): void {
+function refuse(
+  socket: TLSSocket,
+  reason: RemoteRefusal,
+  { closeMs }: Pick<Limits, "closeMs">,
+): void {
   setTimeout(() => socket.destroy(), closeMs).unref();
-  socket.end(`${answer}\n`);
+  socket.end(`${reason}\n`);
 }
 
 function connectTo(address: Address, msMax: number): Promise<Socket> {

@@ -1,13 +1,13 @@
 /** A closed loop: each connection sends its next request when the last is answered. */
 import { setTimeout as delay } from "node:timers/promises";
 import { becomes } from "../../../lib/wait.ts";
-import type { Target } from "../subject.ts";
+import type { HttpRequest } from "../subject.ts";
 import { type Connection, formatRequest, openConnection } from "./connection.ts";
 import { type Latencies, summarizeLatencies } from "./openLoop.ts";
 
 export type ClosedLoopOptions = {
   /** Connections are spread evenly over the targets. */
-  readonly targets: readonly Target[];
+  readonly targets: readonly HttpRequest[];
   readonly connections: number;
   readonly seconds: number;
 };

@@ -1,7 +1,7 @@
 /** A keep-alive connection that takes requests whether or not earlier ones are answered. */
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
-import type { Target } from "../subject.ts";
+import type { HttpRequest } from "../subject.ts";
 import { createResponseReader, type HttpResponse } from "./responses.ts";
 
 export type Connection = {
@@ -55,7 +55,7 @@ export function openConnection(
 }
 
 /** A request as it goes over the wire; its body is ASCII. */
-export function formatRequest({ url, method, body }: Target): string {
+export function formatRequest({ url, method, body }: HttpRequest): string {
   const { host, pathname, search } = new URL(url);
   const type = body === null ? "" : "content-type: application/json\r\n";
   const length = method === "GET" ? "" : `content-length: ${body?.length ?? 0}\r\n`;

@@ -16,7 +16,7 @@ import type { ClosedLoopResult } from "../load/closedLoop.ts";
 import type { OpenLoopResult } from "../load/openLoop.ts";
 import type { ProbeResult } from "../load/probe.ts";
 import { closedLoop, openLoop, probe } from "../load/workers.ts";
-import type { Member, Subject } from "../subject.ts";
+import type { BenchSystem, Member } from "../subject.ts";
 
 export type OverloadOptions = {
   /** Duration of the overload. */
@@ -57,7 +57,7 @@ const idleSeconds = 2;
 const sampleMs = 250;
 
 export async function measureOverload(
-  subject: Subject,
+  subject: BenchSystem,
   { seconds, warmUp, times }: OverloadOptions,
 ): Promise<OverloadFigures> {
   const { urls } = subject;

@@ -1,6 +1,6 @@
 /** What clients see after the leader has failed: they keep trying all members. */
 import { setTimeout as delay } from "node:timers/promises";
-import { ask, type Subject, send } from "../subject.ts";
+import { type BenchSystem, fetchJson, send } from "../subject.ts";
 
 /** A light load: one write per interval, to the members in turn. */
 const writeIntervalMs = 5;
@@ -14,7 +14,7 @@ const timeoutMs = 60_000;
  * @returns when the first write was acknowledged, on the clock of `performance.now()`
  * @throws Error on timeout, or if the faulty member acknowledges a write, which it cannot have committed alone
  */
-export function waitForAcknowledgement(subject: Subject, faulty: number): Promise<number> {
+export function waitForAcknowledgement(subject: BenchSystem, faulty: number): Promise<number> {
   const giveUp = new AbortController();
   let turn = 0;
   return new Promise<number>((resolve, reject) => {
@@ -50,13 +50,13 @@ export function waitForAcknowledgement(subject: Subject, faulty: number): Promis
  * @returns the write's position in the history
  * @throws Error on timeout
  */
-export async function writeNewest(subject: Subject, faulty: number): Promise<number> {
+export async function writeNewest(subject: BenchSystem, faulty: number): Promise<number> {
   const others = subject.members.map((_, position) => position).filter((each) => each !== faulty);
   const untilMs = performance.now() + timeoutMs;
   for (let turn = 0; performance.now() < untilMs; turn++) {
     const target = subject.write(others[turn % others.length] ?? 0);
-    const response = await ask(target, AbortSignal.timeout(responseTimeoutMs));
-    if (response !== null) return subject.writtenAt(response);
+    const response = await fetchJson(target, AbortSignal.timeout(responseTimeoutMs));
+    if (response !== null) return subject.writePosition(response);
     await delay(writeIntervalMs);
   }
   throw new Error(`${subject.name}: no write at the others in ${timeoutMs} ms`);
@@ -68,14 +68,14 @@ export async function writeNewest(subject: Subject, faulty: number): Promise<num
  * @throws Error on timeout
  */
 export async function waitUntilVisible(
-  subject: Subject,
+  subject: BenchSystem,
   { position, newest }: { readonly position: number; readonly newest: number },
 ): Promise<void> {
   const untilMs = performance.now() + timeoutMs;
   while (performance.now() < untilMs) {
     const target = subject.localRead(position);
-    const response = await ask(target, AbortSignal.timeout(responseTimeoutMs));
-    if (response !== null && subject.shownAt(response) >= newest) return;
+    const response = await fetchJson(target, AbortSignal.timeout(responseTimeoutMs));
+    if (response !== null && subject.visiblePosition(response) >= newest) return;
     await delay(writeIntervalMs);
   }
   const { name } = subject.members[position] ?? { name: subject.name };

@@ -1,13 +1,13 @@
 /** The ways to lose a leader. Each is injected in the same way into every system under test. */
 import { stopped } from "../../../lib/stopped.ts";
-import type { Subject } from "../subject.ts";
+import type { BenchSystem } from "../subject.ts";
 
 export type Fault = {
   readonly name: string;
   /** Resolves once the fault is in place: from then on, that member can commit nothing. */
-  inject(subject: Subject, position: number): Promise<void>;
+  inject(subject: BenchSystem, position: number): Promise<void>;
   /** Resolves once the fault is undone; the member has yet to catch up. */
-  heal(subject: Subject, position: number): Promise<void>;
+  heal(subject: BenchSystem, position: number): Promise<void>;
 };
 
 export const kill: Fault = {

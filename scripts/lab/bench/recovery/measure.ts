@@ -1,5 +1,5 @@
 /** How long the loss of a leader affects clients, and the member itself once it is back. */
-import type { Subject } from "../subject.ts";
+import type { BenchSystem } from "../subject.ts";
 import { waitForAcknowledgement, waitUntilVisible, writeNewest } from "./acknowledgement.ts";
 import { type Fault, faults } from "./faults.ts";
 
@@ -25,7 +25,7 @@ export type Recoveries = {
  *
  * @throws Error on timeout, or if the faulty leader acknowledges a write
  */
-export async function measureRecovery(subject: Subject, fault: Fault): Promise<Recovery> {
+export async function measureRecovery(subject: BenchSystem, fault: Fault): Promise<Recovery> {
   const leader = await subject.leader();
   if (leader < 0) throw new Error(`${subject.name} has no leader`);
   const injectedMs = performance.now();
@@ -42,7 +42,7 @@ export async function measureRecovery(subject: Subject, fault: Fault): Promise<R
 
 /** Measures each fault `times` times, with the subjects in turns. */
 export async function measureRecoveries(
-  subjects: readonly Subject[],
+  subjects: readonly BenchSystem[],
   times: number,
   log: (line: string) => void,
 ): Promise<readonly Recoveries[]> {

@@ -1,6 +1,6 @@
 /** The keys and values of a large store. Each value follows from its key, so that all can be verified and none is kept. */
 import { randomBytes } from "node:crypto";
-import { type Bytes, bytesOf } from "../../../../node/src/store/bytes.ts";
+import { type Bytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import type { StoreSize } from "./plan.ts";
 
 export type Dataset = StoreSize & {
@@ -21,7 +21,7 @@ const noiseBytes = 1_048_576;
 
 /** Keys sort as their indexes do. */
 export function keyAt(index: number): Bytes {
-  return bytesOf(prefix + String(index).padStart(keyBytes - prefix.length, "0"));
+  return toBytes(prefix + String(index).padStart(keyBytes - prefix.length, "0"));
 }
 
 export function createDataset(size: StoreSize): Dataset {
@@ -34,7 +34,7 @@ export function createDataset(size: StoreSize): Dataset {
   function valueAt(index: number, generation: number): Bytes {
     const label = `${index}/${generation}/`;
     const start = ((2 * index + generation) * primes.load) % noiseBytes;
-    return bytesOf(label + noise.slice(start, start + valueBytes - label.length));
+    return toBytes(label + noise.slice(start, start + valueBytes - label.length));
   }
 
   return {

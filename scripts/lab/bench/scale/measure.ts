@@ -4,7 +4,7 @@ import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { leaseGrantRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { paths } from "../load/etcd/operations.ts";
-import { inTurns, type Measurement, warmUp } from "../throughput.ts";
+import { type Measurement, measureAlternately, warmUp } from "../throughput.ts";
 import { callMany } from "./caller.ts";
 import type { Cluster } from "./clusters.ts";
 import { createDataset, type Dataset } from "./dataset.ts";
@@ -152,7 +152,11 @@ export async function measureWatchers(
       const { url } = await leaderEndpoint(recorder, cluster);
       opened.push(await openWatchers(url, sizes.watchers));
     }
-    const measurements = await inTurns(clusters, { workload: "put", connections: 1, seconds });
+    const measurements = await measureAlternately(clusters, {
+      workload: "put",
+      connections: 1,
+      seconds,
+    });
     for (const watchers of opened) watchers.requireOpen();
     for (const cluster of clusters) {
       recorder.record(
@@ -170,7 +174,11 @@ export async function measurePuts(recorder: Recorder, clusters: readonly Cluster
   const { seconds, warmUpSeconds } = recorder;
   await warmUp(clusters, warmUpSeconds);
   for (const connections of [64, 256] as const) {
-    const measurements = await inTurns(clusters, { workload: "put", connections, seconds });
+    const measurements = await measureAlternately(clusters, {
+      workload: "put",
+      connections,
+      seconds,
+    });
     for (const cluster of clusters) {
       recorder.record(
         cluster,

@@ -7,8 +7,8 @@ import { type Usage, usageOf } from "../../../lib/usage.ts";
 import { becomes } from "../../../lib/wait.ts";
 import { openChannel } from "../load/etcd/channel.ts";
 import { paths } from "../load/etcd/operations.ts";
-import type { GrowingSubject, Subject } from "../subject.ts";
-import { usagesOf } from "../throughput.ts";
+import type { BenchSystem, GrowingSubject } from "../subject.ts";
+import { readUsages } from "../throughput.ts";
 import { keyAt } from "./dataset.ts";
 
 /** From the start of a member's process until it serves. */
@@ -24,7 +24,7 @@ const sampleEveryMs = 100;
 const idle = { share: 0.1, forMs: 1_000, timeoutMs: 60_000 };
 
 /** @returns the position of the leader, once there is one */
-export async function awaitLeader(subject: Subject): Promise<number> {
+export async function awaitLeader(subject: BenchSystem): Promise<number> {
   let leader = -1;
   const isKnown = async () => {
     leader = await subject.leader().catch(() => -1);
@@ -35,7 +35,7 @@ export async function awaitLeader(subject: Subject): Promise<number> {
 }
 
 /** Starts a member that was killed. */
-export async function restartMember(subject: Subject, position: number): Promise<StartCost> {
+export async function restartMember(subject: BenchSystem, position: number): Promise<StartCost> {
   await subject.restart(position);
   return waitUntilServing(subject, position);
 }
@@ -46,7 +46,7 @@ export async function addMember(subject: GrowingSubject): Promise<StartCost> {
 }
 
 /** Waits until the member answers a linearizable read of a loaded key, and takes part in the cluster. */
-export async function waitUntilServing(subject: Subject, position: number): Promise<StartCost> {
+export async function waitUntilServing(subject: BenchSystem, position: number): Promise<StartCost> {
   const startedMs = performance.now();
   while (!(await servesRead(subject.urls[position] ?? ""))) {
     readUsage(subject, position);
@@ -75,14 +75,14 @@ async function servesRead(url: string): Promise<boolean> {
  *
  * @returns false if a member is still busy after a minute
  */
-export function becomesIdle(subject: Subject): Promise<boolean> {
+export function becomesIdle(subject: BenchSystem): Promise<boolean> {
   const isIdle = async () => (await measureBusiestCpuShare(subject, idle.forMs)) < idle.share;
   return becomes(isIdle, idle.timeoutMs);
 }
 
 /** @returns the share of a core that the busiest member takes during the next `durationMs` */
 export async function measureBusiestCpuShare(
-  subject: Subject,
+  subject: BenchSystem,
   durationMs: number,
 ): Promise<number> {
   const cpuSeconds = () =>
@@ -95,13 +95,13 @@ export async function measureBusiestCpuShare(
 
 /** @returns the most anonymous memory that any member had while `work` ran, in MiB */
 export async function measurePeakMemory(
-  subject: Subject,
+  subject: BenchSystem,
   work: () => Promise<void>,
 ): Promise<number> {
   let peakMiB = 0;
   const sample = () => {
     // A process that is just ending has no figure for its memory.
-    peakMiB = Math.max(peakMiB, ...usagesOf(subject).map((usage) => usage?.anonymousMiB || 0));
+    peakMiB = Math.max(peakMiB, ...readUsages(subject).map((usage) => usage?.anonymousMiB || 0));
   };
   const timer = setInterval(sample, sampleEveryMs);
   try {
@@ -114,7 +114,7 @@ export async function measurePeakMemory(
 }
 
 /** @throws Error if the member does not run */
-export function readUsage({ members }: Subject, position: number): Usage {
+export function readUsage({ members }: BenchSystem, position: number): Usage {
   const member = members[position];
   const usage = member === undefined ? null : usageOf(member);
   if (usage === null) throw new Error(`${member?.name} does not run`);

@@ -86,8 +86,8 @@ async function runPart(part: Part, options: ScaleOptions): Promise<ScaleFigures>
       complain(`${process.uptime().toFixed(0).padStart(4)} s  ${part}, ${name}: ${step}`),
     note: (text) => notes.push(`${part}: ${text}`),
     countFailedCalls({ name }, reason, count) {
-      const what = `calls to ${name} failed (${reason})`;
-      failedCalls.set(what, (failedCalls.get(what) ?? 0) + count);
+      const description = `calls to ${name} failed (${reason})`;
+      failedCalls.set(description, (failedCalls.get(description) ?? 0) + count);
     },
   };
   const defaults: ClustersOptions = {
@@ -105,7 +105,8 @@ async function runPart(part: Part, options: ScaleOptions): Promise<ScaleFigures>
       failures.push({ part, reason: subject + reasonOf(error) });
     });
   await measurePart(part, recorder, attempt, etcd !== null);
-  for (const [what, count] of failedCalls) recorder.note(`${formatNumber(count)} ${what}.`);
+  for (const [description, count] of failedCalls)
+    recorder.note(`${formatNumber(count)} ${description}.`);
   return { size, rows: compareFigures(part, size, figures), failures, notes };
 }
 

@@ -39,7 +39,7 @@ export async function openWatchers(url: string, count: number): Promise<Watchers
     });
     const first = nth * watchersPerStream;
     const length = Math.min(watchersPerStream, count - first);
-    const requests = Array.from({ length }, (_, offset) => watchOf(first + offset));
+    const requests = Array.from({ length }, (_, offset) => encodeWatchRequest(first + offset));
     stream.call(frame(types.data, 0, 0, Buffer.concat(requests)));
     return stream;
   });
@@ -57,7 +57,7 @@ export async function openWatchers(url: string, count: number): Promise<Watchers
   throw new Error(failure ?? `only ${created} of ${count} watches were confirmed in time`);
 }
 
-function watchOf(index: number): Buffer {
+function encodeWatchRequest(index: number): Buffer {
   const create_request = create(watchCreateRequest, { key: keyAt(index) });
   return withPrefix(encode(watchRequest, create(watchRequest, { create_request })));
 }

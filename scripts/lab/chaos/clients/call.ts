@@ -28,18 +28,20 @@ export function call({ url, method, headers, body, timeoutMs }: Call): Promise<R
       const outcome = neverSent.includes(code) ? "failed" : "unknown";
       resolve({ outcome, error: signal.aborted ? "client.timeout" : code });
     });
-    outgoing.on("response", (answer) => {
+    outgoing.on("response", (response) => {
       const chunks: Buffer[] = [];
-      answer.on("data", (chunk: Buffer) => chunks.push(chunk));
-      answer.on("error", (error) => resolve({ outcome: "unknown", error: error.message }));
-      answer.on("end", () => resolve(replyOf(answer.statusCode ?? 0, Buffer.concat(chunks))));
+      response.on("data", (chunk: Buffer) => chunks.push(chunk));
+      response.on("error", (error) => resolve({ outcome: "unknown", error: error.message }));
+      response.on("end", () =>
+        resolve(parseReply(response.statusCode ?? 0, Buffer.concat(chunks))),
+      );
     });
     outgoing.end(body ?? undefined);
   });
 }
 
 /** @param text a problem document (RFC 9457) unless `status` is 200 */
-function replyOf(status: number, text: Buffer): Reply {
+function parseReply(status: number, text: Buffer): Reply {
   const body = parse(text.toString("utf8"));
   if (status === 200 && body !== null) return { outcome: "ok", body };
   const { code = `http.${status}`, outcome } = (body ?? {}) as { code?: string; outcome?: string };
@@ -54,7 +56,7 @@ function parse(text: string): unknown {
   }
 }
 
-/** Kept connections would keep this process running. */
+/** Keep-alive connections would keep this process running. */
 export function closeConnections(): void {
   agent.destroy();
 }

@@ -1,6 +1,6 @@
 /**
- * A client: it does one operation after the other, at nodes of its choice. It repeats an increment
- * with a key, at another node, until one acknowledges it. It never repeats one without a key.
+ * A counter client: it runs one operation at a time, at random nodes. It retries an increment with an idempotency key
+ * at other nodes until one acknowledges it. It never retries an increment without a key.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
@@ -23,19 +23,19 @@ export type ClientOptions = Caller & {
   readonly signal: AbortSignal;
 };
 
-type Wanted = Pick<Operation, "kind" | "by" | "key">;
-type Progress = {
+type PlannedOperation = Pick<Operation, "kind" | "by" | "key">;
+type AttemptsResult = {
   readonly node: number;
   readonly askedNs: number;
   readonly attempts: number;
   readonly reply: Reply;
   /** An earlier attempt may have taken effect. */
-  readonly doubtful: boolean;
+  readonly mayHaveApplied: boolean;
 };
 
 const attemptTimeoutMs = 3_000;
 const retryPauseMs = 30;
-/** An increment without an acknowledgement by then is given up, its fate unknown. */
+/** An increment that is not acknowledged within this time is abandoned, with an unknown outcome. */
 const callTimeoutMs = 20_000;
 /** The share of each kind of operation. */
 const mix: readonly (readonly [OperationKind | "keyless", number])[] = [
@@ -45,24 +45,27 @@ const mix: readonly (readonly [OperationKind | "keyless", number])[] = [
   ["read", 0.2],
   ["local-read", 0.1],
 ];
-const answerSchema = z.object({ value: z.number(), term: z.number(), index: z.number() });
+const responseSchema = z.object({ value: z.number(), term: z.number(), index: z.number() });
 
 export async function runClient(options: ClientOptions): Promise<void> {
   const { random, signal, pauseMs } = options;
-  let last: Wanted | null = null;
+  let last: PlannedOperation | null = null;
   let node = random.integer(0, options.nodes.length - 1);
   while (!signal.aborted) {
     if (random.chance(0.3)) node = random.integer(0, options.nodes.length - 1);
-    const wanted = draw(options, last);
-    const done = await carryOut(options, wanted, node);
-    if (done.outcome === "ok" && done.kind === "increment" && done.key !== null) last = wanted;
+    const planned = drawOperation(options, last);
+    const done = await execute(options, planned, node);
+    if (done.outcome === "ok" && done.kind === "increment" && done.key !== null) last = planned;
     node = done.outcome === "ok" ? done.node : (done.node + 1) % options.nodes.length;
     const ms = done.outcome === "ok" ? pauseMs * 2 * random.float() : retryPauseMs;
     await delay(ms, undefined, { signal }).catch(() => undefined);
   }
 }
 
-function draw({ random, recorder }: ClientOptions, last: Wanted | null): Wanted {
+function drawOperation(
+  { random, recorder }: ClientOptions,
+  last: PlannedOperation | null,
+): PlannedOperation {
   let at = random.float();
   const [kind] = mix.find(([, share]) => {
     at -= share;
@@ -86,24 +89,28 @@ function draw({ random, recorder }: ClientOptions, last: Wanted | null): Wanted 
 /** Sends one increment with a key to that node. */
 export async function incrementOnce(options: Caller, node: number): Promise<void> {
   const by = options.recorder.nextId();
-  await carryOut(options, { kind: "increment", by, key: `chaos-${by}` }, node);
+  await execute(options, { kind: "increment", by, key: `chaos-${by}` }, node);
 }
 
-async function carryOut(options: Caller, wanted: Wanted, at: number): Promise<Operation> {
+async function execute(options: Caller, planned: PlannedOperation, at: number): Promise<Operation> {
   const { recorder, client } = options;
   const [id, invokedNs] = [recorder.nextId(), recorder.nowNs()];
-  const { node, askedNs, attempts, reply, doubtful } = await persist(options, wanted, at);
-  const answer = reply.outcome === "ok" ? answerSchema.parse(reply.body) : null;
+  const { node, askedNs, attempts, reply, mayHaveApplied } = await sendWithRetries(
+    options,
+    planned,
+    at,
+  );
+  const response = reply.outcome === "ok" ? responseSchema.parse(reply.body) : null;
   const operation: Operation = {
     id,
     client,
-    ...wanted,
+    ...planned,
     invokedNs,
     completedNs: recorder.nowNs(),
-    outcome: reply.outcome === "failed" && doubtful ? "unknown" : reply.outcome,
-    value: answer?.value ?? null,
-    index: answer?.index ?? null,
-    term: answer?.term ?? null,
+    outcome: reply.outcome === "failed" && mayHaveApplied ? "unknown" : reply.outcome,
+    value: response?.value ?? null,
+    index: response?.index ?? null,
+    term: response?.term ?? null,
     node,
     askedNs,
     attempts,
@@ -113,23 +120,28 @@ async function carryOut(options: Caller, wanted: Wanted, at: number): Promise<Op
   return operation;
 }
 
-async function persist(options: Caller, wanted: Wanted, at: number): Promise<Progress> {
+async function sendWithRetries(
+  options: Caller,
+  planned: PlannedOperation,
+  at: number,
+): Promise<AttemptsResult> {
   const { nodes, recorder } = options;
   const until = performance.now() + callTimeoutMs;
   let node = at;
-  let doubtful = false;
+  let mayHaveApplied = false;
   for (let attempts = 1; ; attempts += 1) {
     const askedNs = recorder.nowNs();
-    const reply = await call(callOf(wanted, nodes[node]?.url ?? ""));
-    const over = wanted.key === null || performance.now() > until;
-    if (reply.outcome === "ok" || over) return { node, askedNs, attempts, reply, doubtful };
-    doubtful ||= reply.outcome === "unknown";
+    const reply = await call(toCall(planned, nodes[node]?.url ?? ""));
+    const isLastAttempt = planned.key === null || performance.now() > until;
+    if (reply.outcome === "ok" || isLastAttempt)
+      return { node, askedNs, attempts, reply, mayHaveApplied };
+    mayHaveApplied ||= reply.outcome === "unknown";
     node = (node + 1) % nodes.length;
     await delay(retryPauseMs);
   }
 }
 
-function callOf({ kind, by, key }: Wanted, url: string): Call {
+function toCall({ kind, by, key }: PlannedOperation, url: string): Call {
   const timeoutMs = attemptTimeoutMs;
   if (by === null) {
     const consistency = kind === "local-read" ? "local" : "linearizable";

@@ -12,37 +12,37 @@ export type Method<Request, Response> = {
   readonly response: Message<Response>;
 };
 
-export type Answered<Response> =
-  | { readonly outcome: "ok"; readonly answer: Response }
+export type EtcdResult<Response> =
+  | { readonly outcome: "ok"; readonly response: Response }
   | { readonly outcome: "failed" | "unknown"; readonly error: string };
 
 const timeoutMs = 3_000;
 
-export async function ask<Request, Response>(
+export async function callEtcd<Request, Response>(
   url: string,
   method: Method<Request, Response>,
-  given: Partial<Request>,
-): Promise<Answered<Response>> {
-  const body = JSON.stringify(toJson(method.request, create(method.request, given)));
+  fields: Partial<Request>,
+): Promise<EtcdResult<Response>> {
+  const body = JSON.stringify(toJson(method.request, create(method.request, fields)));
   const headers = { "content-type": "application/json" };
   const target = `${url}/v3/${method.path}`;
   const reply = await call({ url: target, method: "POST", headers, body, timeoutMs });
   if (reply.outcome !== "ok") return reply;
   // A streaming call answers with one `result` after another. Here there is one.
   const { result = reply.body } = reply.body as { readonly result?: unknown };
-  return { outcome: "ok", answer: fromJson(method.response, result) };
+  return { outcome: "ok", response: fromJson(method.response, result) };
 }
 
 /**
  * Reads a streaming call until it ends, nothing has come for `silentMs`, or `signal` is aborted.
  *
- * @param take gets each answer, and returns whether to go on
+ * @param onResponse gets each response, and returns whether to continue
  */
-export function listen<Request, Response>(
-  { url, silentMs, signal }: Listening,
+export function streamEtcd<Request, Response>(
+  { url, silentMs, signal }: StreamOptions,
   method: Method<Request, Response>,
-  given: Partial<Request>,
-  take: (answer: Response) => boolean,
+  fields: Partial<Request>,
+  onResponse: (answer: Response) => boolean,
 ): Promise<void> {
   return new Promise((resolve) => {
     const target = `${url}/v3/${method.path}`;
@@ -56,15 +56,16 @@ export function listen<Request, Response>(
       lines.on("error", () => undefined);
       lines.on("line", (line) => {
         const { result } = finish(jsonSteps(line)) as { readonly result?: unknown };
-        const goesOn = result !== undefined && take(fromJson(method.response, result));
-        if (!goesOn) outgoing.destroy();
+        const shouldContinue =
+          result !== undefined && onResponse(fromJson(method.response, result));
+        if (!shouldContinue) outgoing.destroy();
       });
     });
-    outgoing.end(JSON.stringify(toJson(method.request, create(method.request, given))));
+    outgoing.end(JSON.stringify(toJson(method.request, create(method.request, fields))));
   });
 }
 
-type Listening = {
+type StreamOptions = {
   readonly url: string;
   readonly silentMs: number;
   readonly signal: AbortSignal;

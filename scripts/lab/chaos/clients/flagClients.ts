@@ -1,4 +1,4 @@
-/** Clients of a service. Each changes feature flags, if nobody has since it last saw them. */
+/** Clients of the feature flag service. Each changes a flag only if it has not changed since the client last saw it. */
 import { setTimeout as delay } from "node:timers/promises";
 import { createClient, type Problem, RefusedError } from "../../../../node/client/index.ts";
 import type { flags } from "../../../../node/src/services/flags/index.ts";
@@ -12,13 +12,13 @@ const names = ["a", "b", "c"];
 export async function runFlagClients(options: StoreClientOptions): Promise<readonly FlagChange[]> {
   const changes: FlagChange[] = [];
   const clients = Array.from({ length: clientCount }, (_, nth) =>
-    change({ ...options, random: options.random.fork(nth) }, changes),
+    runFlagClient({ ...options, random: options.random.fork(nth) }, changes),
   );
   await Promise.all(clients);
   return changes;
 }
 
-async function change(
+async function runFlagClient(
   { nodes, random, pauseMs, nowNs, signal }: StoreClientOptions,
   changes: FlagChange[],
 ): Promise<void> {
@@ -35,7 +35,7 @@ async function change(
       seen.set(flag, version);
       changes.push({ flag, version, invoked, returned: nowNs() });
     } catch (error) {
-      // A client that had no answer sees the flag's version in its next refusal.
+      // A client that got no response learns the flag's version from its next rejection.
       const { version }: Partial<Problem> = error instanceof RefusedError ? error.problem : {};
       if (typeof version === "number") seen.set(flag, version);
     }

@@ -6,10 +6,10 @@ import { happening, job } from "../../../../node/src/services/jobs/schema.ts";
 import { totals } from "../../../../node/src/services/jobs/totals.ts";
 import { change, worker } from "../../../../node/src/services/workers/schema.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
-import { after, bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
+import { keyAfter, prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
 import { type SubjectNode, type Unseen, unseen } from "../../subject.ts";
-import type { JobBooks } from "../judge/jobHistory.ts";
-import { ask } from "./etcd.ts";
+import type { JobRecords } from "../judge/jobHistory.ts";
+import { callEtcd } from "./etcd.ts";
 
 const pageLength = 1_000;
 const kv = {
@@ -19,7 +19,7 @@ const kv = {
 };
 
 /** Reads from the first node that answers. If none does, gives the reasons. */
-export async function readJobBooks(nodes: readonly SubjectNode[]): Promise<JobBooks | Unseen> {
+export async function readJobRecords(nodes: readonly SubjectNode[]): Promise<JobRecords | Unseen> {
   const reasons: string[] = [];
   for (const { name, url } of nodes) {
     const books = await readAt(url).catch((error: unknown) => {
@@ -34,35 +34,38 @@ export async function readJobBooks(nodes: readonly SubjectNode[]): Promise<JobBo
 
 class NoAnswer extends Error {}
 
-async function readAt(url: string): Promise<JobBooks> {
+async function readAt(url: string): Promise<JobRecords> {
   let revision = 0;
-  /** Reads the rows below `place`, by the rest of their keys. */
-  async function rows<Row>(place: string, row: z.ZodType<Row>): Promise<ReadonlyMap<string, Row>> {
+  /** Reads the rows below `prefix`, indexed by the rest of their keys. */
+  async function readRows<Row>(
+    prefix: string,
+    row: z.ZodType<Row>,
+  ): Promise<ReadonlyMap<string, Row>> {
     const found = new Map<string, Row>();
-    const { from, to } = startingWith(bytesOf(`dstack-cluster/${place}`));
+    const { from, to } = prefixInterval(toBytes(`dstack-cluster/${prefix}`));
     for (let key = from; ; ) {
-      const request = { key, range_end: to ?? bytesOf("\0"), limit: pageLength, revision };
-      const reply = await ask(url, kv, request);
+      const request = { key, range_end: to ?? toBytes("\0"), limit: pageLength, revision };
+      const reply = await callEtcd(url, kv, request);
       if (reply.outcome !== "ok") throw new NoAnswer(reply.error);
-      const { kvs, more, header } = reply.answer;
+      const { kvs, more, header } = reply.response;
       revision ||= header?.revision ?? 0;
       for (const { key: at, value } of kvs) {
         found.set(at.slice(from.length), row.parse(JSON.parse(value)));
       }
       const last = kvs.at(-1);
       if (!more || last === undefined) return found;
-      key = after(last.key);
+      key = keyAfter(last.key);
     }
   }
-  const [time] = (await rows("events/time", block)).values();
-  const [sums] = (await rows("jobs/totals", totals)).values();
+  const [time] = (await readRows("events/time", block)).values();
+  const [sums] = (await readRows("jobs/totals", totals)).values();
   return {
     chainNow: time?.timestamp ?? 0,
     nowMs: Date.now(),
     totals: sums ?? null,
-    jobs: await rows("jobs/jobs/", job),
-    history: await rows("jobs/history/", happening),
-    workers: await rows("workers/workers/", worker),
-    changes: await rows("workers/reputation/", change),
+    jobs: await readRows("jobs/jobs/", job),
+    history: await readRows("jobs/history/", happening),
+    workers: await readRows("workers/workers/", worker),
+    changes: await readRows("workers/reputation/", change),
   };
 }

@@ -1,4 +1,7 @@
-/** The job market: creators, who may say nothing once a job is done, and workers, who vanish and come back too late. */
+/**
+ * Clients of the job market: creators, which may never confirm a finished job, and workers, which may vanish and come
+ * back too late.
+ */
 import { createHash } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { CallError, createClient, type ServiceClient } from "../../../../node/client/index.ts";
@@ -6,8 +9,8 @@ import type { jobs } from "../../../../node/src/services/jobs/index.ts";
 import type { Job } from "../../../../node/src/services/jobs/schema.ts";
 import { becomes } from "../../../lib/wait.ts";
 import { type Market, openMarket } from "../../../operations/worker/market.ts";
-import { type Holding, type JobHistory, overdueIn } from "../judge/jobHistory.ts";
-import { readJobBooks } from "./jobBooks.ts";
+import { findOverdueJobs, type JobClaim, type JobHistory } from "../judge/jobHistory.ts";
+import { readJobRecords } from "./jobBooks.ts";
 import type { StoreClientOptions } from "./storeClients.ts";
 
 export type JobClients = {
@@ -21,15 +24,15 @@ type Client = StoreClientOptions & {
   readonly seen: { readonly [Name in keyof Omit<JobHistory, "books">]: JobHistory[Name][number][] };
 };
 
-type Ended = JobHistory["endings"][number];
+type JobEnding = JobHistory["endings"][number];
 
 const [creatorCount, workerCount] = [3, 4];
 /** How much slower than other clients these are: each operation takes a signature, which is checked. */
-const slower = 10;
+const slowdownFactor = 10;
 /** The cluster looks for due jobs at least once a minute. */
 const settleMs = 75_000;
 const capabilities = { cpu: 64, memoryMb: 65_536, docker: false, wasm: true };
-const described = {
+const jobSpec = {
   kind: "wasm",
   module: `bafkrei${"a".repeat(52)}`,
   requirements: { cpu: 1, memoryMb: 1 },
@@ -39,7 +42,7 @@ export function startJobClients(options: StoreClientOptions): JobClients {
   const { nodes, random } = options;
   const reported: Client["seen"] = { created: [], claims: [], submissions: [], endings: [] };
   const members = nodes.map(({ url }) => url);
-  const roles = [...Array(creatorCount).fill(create), ...Array(workerCount).fill(work)];
+  const roles = [...Array(creatorCount).fill(runCreator), ...Array(workerCount).fill(runWorker)];
   const clients = roles.map(async (role: (client: Client) => Promise<void>, nth) => {
     const privateKey = `0x${createHash("sha256").update(`chaos ${nth}`).digest("hex")}`;
     const market = await openMarket({ members, signer: privateKey, contract: null });
@@ -49,10 +52,10 @@ export function startJobClients(options: StoreClientOptions): JobClients {
   return {
     async settled() {
       await Promise.all(clients);
-      let books = await readJobBooks(nodes);
+      let books = await readJobRecords(nodes);
       await becomes(async () => {
-        if (!("unseen" in books) && overdueIn(books).length === 0) return true;
-        books = await readJobBooks(nodes);
+        if (!("unseen" in books) && findOverdueJobs(books).length === 0) return true;
+        books = await readJobRecords(nodes);
         return false;
       }, settleMs);
       return { ...reported, books };
@@ -60,81 +63,86 @@ export function startJobClients(options: StoreClientOptions): JobClients {
   };
 }
 
-/** Repeats the step. A refusal means that it came too late; without an answer, its effect is unknown. */
-async function goOn({ random, pauseMs, signal }: Client, step: () => Promise<void>): Promise<void> {
+/** Repeats the step. A refusal means that it came too late; without a response, its effect is unknown. */
+async function repeat(
+  { random, pauseMs, signal }: Client,
+  step: () => Promise<void>,
+): Promise<void> {
   while (!signal.aborted) {
     await step().catch((error: unknown) => {
       if (!(error instanceof CallError)) throw error;
     });
-    const ms = pauseMs * slower * 2 * random.float();
+    const ms = pauseMs * slowdownFactor * 2 * random.float();
     await delay(ms, undefined, { signal }).catch(() => undefined);
   }
 }
 
-async function create(client: Client): Promise<void> {
+async function runCreator(client: Client): Promise<void> {
   const { random, market, call, seen } = client;
   const own: string[] = [];
-  const ends = ({ id, status }: Ended) => void seen.endings.push({ id, status });
-  await goOn(client, async () => {
+  const recordEnding = ({ id, status }: JobEnding) => void seen.endings.push({ id, status });
+  await repeat(client, async () => {
     if (random.chance(0.5)) {
       const deadline = Math.floor(Date.now() / 1_000) + random.integer(5, 60);
       const reviewSeconds = random.integer(1, 5);
-      const body = { ...described, deadline, reviewSeconds };
+      const body = { ...jobSpec, deadline, reviewSeconds };
       const { id } = await market.speak<Job>("POST /api/v1/jobs", body);
       own.push(id);
       seen.created.push({ id, creator: market.address });
     } else if (random.chance(0.1) && own.length > 0) {
-      ends(await market.speak<Job>("POST /api/v1/jobs/:id/cancel", {}, { id: random.pick(own) }));
+      recordEnding(
+        await market.speak<Job>("POST /api/v1/jobs/:id/cancel", {}, { id: random.pick(own) }),
+      );
     } else {
       const query = { creator: market.address, status: "submitted" } as const;
       const [job] = await call("GET /api/v1/jobs", { query });
-      // The creator never speaks of some jobs again.
+      // The creator ignores some jobs for good.
       if (job === undefined || job.number % 4 === 0) return;
       const [body, params] = [{ quality: random.integer(0, 100) }, { id: job.id }];
       if (random.chance(0.8)) {
-        ends(await market.speak<Job>("POST /api/v1/jobs/:id/confirm", body, params));
+        recordEnding(await market.speak<Job>("POST /api/v1/jobs/:id/confirm", body, params));
         return;
       }
       await market.speak("POST /api/v1/jobs/:id/dispute", body, params);
       const outcome = random.chance(0.5)
         ? ({ outcome: "confirmed" } as const)
         : ({ outcome: "refunded", reason: "it is rubbish" } as const);
-      ends(await call("POST /api/v1/jobs/:id/arbitrate", { params, body: outcome }));
+      recordEnding(await call("POST /api/v1/jobs/:id/arbitrate", { params, body: outcome }));
     }
   });
 }
 
-async function work(client: Client): Promise<void> {
+async function runWorker(client: Client): Promise<void> {
   const { random, market, call, seen, nowNs } = client;
   /** Claims that the worker has abandoned. */
-  const left: Holding[] = [];
-  const speak = <Answer>(act: string, id: string, body: object = {}) =>
-    market.speak<Answer>(`POST /api/v1/jobs/:id/${act}`, body, { id });
+  const abandoned: JobClaim[] = [];
+  const callJob = <Result>(action: string, id: string, body: object = {}) =>
+    market.speak<Result>(`POST /api/v1/jobs/:id/${action}`, body, { id });
 
-  async function submit({ job, fence }: Holding): Promise<void> {
+  async function submit({ job, fence }: JobClaim): Promise<void> {
     const invoked = nowNs();
-    await speak("complete", job, { fence, result: [], exitCode: 0 });
+    await callJob("complete", job, { fence, result: [], exitCode: 0 });
     seen.submissions.push({ job, fence, invoked, returned: nowNs() });
   }
 
   await market.speak("POST /api/v1/workers/register", { capabilities }).catch(() => undefined);
-  await goOn(client, async () => {
+  await repeat(client, async () => {
     if (random.chance(0.2)) await market.speak("POST /api/v1/workers/register", { capabilities });
-    if (random.chance(0.3) && left.length > 0) return submit(random.pick(left));
+    if (random.chance(0.3) && abandoned.length > 0) return submit(random.pick(abandoned));
     const query = { worker: market.address, limit: 5 };
     const available = await call("GET /api/v1/jobs/available", { query });
     if (available.length === 0) return;
     const { id } = random.pick(available);
     const invoked = nowNs();
-    const { fence } = await speak<{ readonly fence: number }>("claim", id);
+    const { fence } = await callJob<{ readonly fence: number }>("claim", id);
     const held = { job: id, fence, invoked, returned: nowNs() };
     seen.claims.push(held);
-    if (random.chance(0.8)) await speak("heartbeat", id, { fence, state: "running" });
+    if (random.chance(0.8)) await callJob("heartbeat", id, { fence, state: "running" });
     const drawn = random.float();
     if (drawn < 0.7) return submit(held);
-    // Nobody may hand in a result after failing, giving the job back, or being silent for too long.
-    left.push(held);
-    if (drawn < 0.8) await speak("fail", id, { fence, error: "out of luck" });
-    else if (drawn < 0.9) await speak("release", id, { fence });
+    // A result must be rejected after the worker has failed or released the job, or has missed its heartbeats.
+    abandoned.push(held);
+    if (drawn < 0.8) await callJob("fail", id, { fence, error: "out of luck" });
+    else if (drawn < 0.9) await callJob("release", id, { fence });
   });
 }

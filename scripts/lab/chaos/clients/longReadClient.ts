@@ -7,12 +7,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
-import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
+import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
 import type { Random } from "../../../lib/random.ts";
 import { becomes } from "../../../lib/wait.ts";
 import type { SubjectNode } from "../../subject.ts";
 import type { LongRead } from "../judge/longReads.ts";
-import { ask } from "./etcd.ts";
+import { callEtcd } from "./etcd.ts";
 
 export type LongReadClient = {
   /** Reads and compacts, round after round, until `signal` is aborted. It then still tries to finish one round. */
@@ -44,7 +44,7 @@ const compact = {
   response: schema.compactionResponse,
 };
 
-type Running = LongReadOptions & {
+type ClientState = LongReadOptions & {
   readonly reads: LongRead[];
   readonly random: Random;
 };
@@ -55,25 +55,25 @@ export function createLongReadClient(options: LongReadOptions): LongReadClient {
   return {
     reads,
     async run(random, signal) {
-      const running = { ...options, reads, random };
+      const state = { ...options, reads, random };
       const readsBefore = reads.length;
-      const owesRound = (tries: number) => reads.length === readsBefore && tries < triesMin;
-      for (let tries = 0; !signal.aborted || owesRound(tries); tries += 1) {
+      const needsRound = (tries: number) => reads.length === readsBefore && tries < triesMin;
+      for (let tries = 0; !signal.aborted || needsRound(tries); tries += 1) {
         const writes = [...unwritten].map(async (block) => {
-          if ((await putBlock(running, block)) !== null) unwritten.delete(block);
+          if ((await putBlock(state, block)) !== null) unwritten.delete(block);
         });
         await Promise.all(writes);
-        if (unwritten.size === 0) await runRound(running);
+        if (unwritten.size === 0) await runRound(state);
       }
     },
   };
 }
 
-async function runRound(running: Running): Promise<void> {
-  const { nodes, random, watchedRevision } = running;
+async function runRound(state: ClientState): Promise<void> {
+  const { nodes, random, watchedRevision } = state;
   const block = random.integer(0, blockCount - 1);
-  const old = await putBlock(running, block);
-  const overwritten = await putBlock(running, block);
+  const old = await putBlock(state, block);
+  const overwritten = await putBlock(state, block);
   if (old === null || overwritten === null) return;
   // The changes of the compacted revision itself are kept for watches, so go one further.
   const revision = overwritten + 1;
@@ -84,49 +84,49 @@ async function runRound(running: Running): Promise<void> {
     [countKeys, listKeys].map(async (read) => {
       while (!isCompacted) {
         const found = await read(node.url, old);
-        running.reads.push({ node: node.name, revision: old, keyCount, ...found });
+        state.reads.push({ node: node.name, revision: old, keyCount, ...found });
         if ("error" in found) return;
       }
     }),
   );
   await delay(random.integer(0, 50));
-  await ask(random.pick(nodes).url, compact, { revision });
+  await callEtcd(random.pick(nodes).url, compact, { revision });
   isCompacted = true;
   await Promise.all(readers);
 }
 
 /** @returns the revision of the write; null if it was not acknowledged */
-async function putBlock({ nodes, random }: Running, block: number): Promise<number | null> {
+async function putBlock({ nodes, random }: ClientState, block: number): Promise<number | null> {
   const success = Array.from({ length: operationsMax }, (_, position) => {
-    const key = bytesOf(`${prefix}${block}/${position}`);
+    const key = toBytes(`${prefix}${block}/${position}`);
     return create(schema.requestOp, { request_put: create(schema.putRequest, { key }) });
   });
-  const reply = await ask(random.pick(nodes).url, txn, { success });
-  if (reply.outcome === "ok") return reply.answer.header?.revision ?? null;
+  const reply = await callEtcd(random.pick(nodes).url, txn, { success });
+  if (reply.outcome === "ok") return reply.response.header?.revision ?? null;
   await delay(retryMs);
   return null;
 }
 
-type Found = { readonly counts: readonly number[] } | { readonly error: string };
+type CountResult = { readonly counts: readonly number[] } | { readonly error: string };
 
 function allKeysAt(revision: number): Partial<schema.RangeRequest> {
-  const { from, to } = startingWith(bytesOf(prefix));
-  return { key: from, range_end: to ?? bytesOf("\0"), revision };
+  const { from, to } = prefixInterval(toBytes(prefix));
+  return { key: from, range_end: to ?? toBytes("\0"), revision };
 }
 
-async function countKeys(url: string, revision: number): Promise<Found> {
+async function countKeys(url: string, revision: number): Promise<CountResult> {
   const request_range = create(schema.rangeRequest, { ...allKeysAt(revision), count_only: true });
   const success = Array.from({ length: operationsMax }, () =>
     create(schema.requestOp, { request_range }),
   );
-  const reply = await ask(url, txn, { success });
+  const reply = await callEtcd(url, txn, { success });
   if (reply.outcome !== "ok") return { error: reply.error };
-  return { counts: reply.answer.responses.map((each) => each.response_range?.count ?? 0) };
+  return { counts: reply.response.responses.map((each) => each.response_range?.count ?? 0) };
 }
 
-async function listKeys(url: string, revision: number): Promise<Found> {
-  const reply = await ask(url, range, allKeysAt(revision));
+async function listKeys(url: string, revision: number): Promise<CountResult> {
+  const reply = await callEtcd(url, range, allKeysAt(revision));
   if (reply.outcome !== "ok") return { error: reply.error };
-  const { count, kvs } = reply.answer;
+  const { count, kvs } = reply.response;
   return { counts: [count, kvs.filter(({ mod_revision }) => mod_revision <= revision).length] };
 }

@@ -5,16 +5,16 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../../node/src/store/keyspace.ts";
 import type { Random } from "../../../lib/random.ts";
 import { becomes } from "../../../lib/wait.ts";
 import type { SubjectNode } from "../../subject.ts";
-import { type Changes, createChanges, eventOf, type Follower } from "../judge/changes.ts";
+import { type Changes, createChanges, toEvent, type WatchCursor } from "../judge/changes.ts";
 import type { Lease } from "../judge/leases.ts";
-import type { Held, StoreHistory, StoreOperation } from "../judge/storeHistory.ts";
-import { ask, listen, type Method } from "./etcd.ts";
-import { answerOf, drawTransaction, prefix, requestOf } from "./transaction.ts";
+import type { StoredKey, StoreHistory, StoreOperation } from "../judge/storeHistory.ts";
+import { callEtcd, type Method, streamEtcd } from "./etcd.ts";
+import { drawTransaction, prefix, toTransactionResult, toTxnRequest } from "./transaction.ts";
 
 export type StoreEvidence = StoreHistory &
   Pick<Changes, "wrong"> & {
@@ -69,7 +69,7 @@ const leaseList = {
 };
 const watch = { path: "watch", request: schema.watchRequest, response: schema.watchResponse };
 
-type Running = StoreClientOptions & {
+type ClientState = StoreClientOptions & {
   readonly operations: StoreOperation[];
   readonly refused: Set<string>;
   readonly leases: Lease[];
@@ -77,119 +77,119 @@ type Running = StoreClientOptions & {
 
 export function startStoreClients(options: StoreClientOptions): StoreClients {
   const { nodes, random, nowNs } = options;
-  const running: Running = { ...options, operations: [], refused: new Set(), leases: [] };
+  const state: ClientState = { ...options, operations: [], refused: new Set(), leases: [] };
   const changes = createChanges();
-  const over = new AbortController();
+  const stopping = new AbortController();
   const followers = nodes.map(({ name }) => changes.follow(`the watch of ${name}`, firstRevision));
   const watching = followers.map((follower, node) =>
-    follow({ nodes, follower, node, nowNs, signal: over.signal }),
+    watchWithFailover({ nodes, follower, node, nowNs, signal: stopping.signal }),
   );
   const clients = [
     ...Array.from({ length: transactingCount }, (_, nth) =>
-      transact(running, `t${nth}`, random.fork(nth)),
+      transact(state, `t${nth}`, random.fork(nth)),
     ),
     ...Array.from({ length: leasingCount }, (_, nth) =>
-      keepLeases(running, nth, random.fork(10 + nth)),
+      keepLeases(state, nth, random.fork(10 + nth)),
     ),
   ];
   return {
-    watchedRevision: () => Math.min(...followers.map((follower) => follower.seen())),
+    watchedRevision: () => Math.min(...followers.map((follower) => follower.lastRevision())),
     async settled() {
       await Promise.all(clients);
-      let rest: Rest = { areLeasesOver: false, untold: null };
+      let finalCheck: FinalCheck = { haveLeasesExpired: false, untold: null };
       await becomes(async () => {
-        rest = await lookAtRest(nodes, followers);
-        return rest.areLeasesOver && rest.untold === null;
+        finalCheck = await checkFinalState(nodes, followers);
+        return finalCheck.haveLeasesExpired && finalCheck.untold === null;
       }, settleMs);
-      over.abort();
+      stopping.abort();
       await Promise.all(watching);
-      const { operations, refused, leases } = running;
+      const { operations, refused, leases } = state;
       const { observed, wrong } = changes;
-      return { prefix, operations, refused, leases, observed, wrong, untold: rest.untold };
+      return { prefix, operations, refused, leases, observed, wrong, untold: finalCheck.untold };
     },
   };
 }
 
-type Rest = {
-  readonly areLeasesOver: boolean;
+type FinalCheck = {
+  readonly haveLeasesExpired: boolean;
   /** Why the watches may have missed something; `null`: they saw everything. */
   readonly untold: string | null;
 };
 
 /** Reads from the first node that answers. */
-async function lookAtRest(
+async function checkFinalState(
   nodes: readonly SubjectNode[],
-  followers: readonly Follower[],
-): Promise<Rest> {
+  followers: readonly WatchCursor[],
+): Promise<FinalCheck> {
   const reasons: string[] = [];
   for (const { name, url } of nodes) {
-    const reply = await ask(url, leaseList, {});
+    const reply = await callEtcd(url, leaseList, {});
     if (reply.outcome === "ok") {
-      const { leases, header } = reply.answer;
+      const { leases, header } = reply.response;
       const revision = header?.revision ?? 0;
-      const behind = followers.findIndex((follower) => follower.seen() < revision);
-      const seen = followers[behind]?.seen();
-      const untold =
+      const behind = followers.findIndex((follower) => follower.lastRevision() < revision);
+      const seen = followers[behind]?.lastRevision();
+      const watchGap =
         seen === undefined
           ? null
-          : `the watch of ${nodes[behind]?.name} was told up to revision ${seen} of ${revision}`;
-      return { areLeasesOver: leases.length === 0, untold };
+          : `the watch of ${nodes[behind]?.name} received events up to revision ${seen} of ${revision}`;
+      return { haveLeasesExpired: leases.length === 0, untold: watchGap };
     }
     reasons.push(`${name} could not be asked for the newest revision (${reply.error})`);
   }
-  return { areLeasesOver: false, untold: reasons.join("; ") };
+  return { haveLeasesExpired: false, untold: reasons.join("; ") };
 }
 
-async function transact(running: Running, name: string, random: Random): Promise<void> {
-  const { nodes, nowNs, signal, operations, refused } = running;
-  let seen: readonly Held[] = [];
+async function transact(state: ClientState, name: string, random: Random): Promise<void> {
+  const { nodes, nowNs, signal, operations, refused } = state;
+  let seen: readonly StoredKey[] = [];
   for (let count = 1; !signal.aborted; count += 1) {
     const input = drawTransaction(random, `${name}-${count}`, seen);
     const invoked = nowNs();
-    const reply = await ask(random.pick(nodes).url, txn, requestOf(input));
+    const reply = await callEtcd(random.pick(nodes).url, txn, toTxnRequest(input));
     if (reply.outcome === "ok") {
-      const output = answerOf(reply.answer);
+      const output = toTransactionResult(reply.response);
       seen = output.held;
       operations.push({ input, output, invoked, returned: nowNs() });
     } else if (reply.outcome === "failed") refused.add(input.id);
     else operations.push({ input, output: null, invoked, returned: Number.POSITIVE_INFINITY });
-    await pause(running, random);
+    await pause(state, random);
   }
 }
 
-async function keepLeases(running: Running, nth: number, random: Random): Promise<void> {
-  const { nodes, nowNs, signal, leases } = running;
+async function keepLeases(state: ClientState, nth: number, random: Random): Promise<void> {
+  const { nodes, nowNs, signal, leases } = state;
   for (let count = 1; !signal.aborted; count += 1) {
     const ID = BigInt(nth * 1_000_000 + count);
-    const keys = ["a", "b"].map((name) => bytesOf(`chaos/lease/${ID}/${name}`));
+    const keys = ["a", "b"].map((name) => toBytes(`chaos/lease/${ID}/${name}`));
     const success = keys.map((key) =>
       create(schema.requestOp, { request_put: create(schema.putRequest, { key, lease: ID }) }),
     );
     const fromNow = () => nowNs() + ttl * 1e9;
     let keptUntil = fromNow();
-    const granted = await ask(random.pick(nodes).url, grant, { ID, TTL: ttl });
-    const attached = await ask(random.pick(nodes).url, txn, { success });
+    const granted = await callEtcd(random.pick(nodes).url, grant, { ID, TTL: ttl });
+    const attached = await callEtcd(random.pick(nodes).url, txn, { success });
     for (let left = random.integer(0, 8); left > 0 && !signal.aborted; left -= 1) {
       await delay(random.integer(100, 900));
       const until = fromNow();
-      const renewed = await ask(random.pick(nodes).url, keepAlive, { ID });
+      const renewed = await callEtcd(random.pick(nodes).url, keepAlive, { ID });
       if (renewed.outcome !== "ok") continue;
-      if (renewed.answer.TTL === 0) break;
+      if (renewed.response.TTL === 0) break;
       keptUntil = until;
     }
     if (granted.outcome === "ok" && attached.outcome === "ok") {
       leases.push({ name: `lease ${ID}`, keys, keptUntil });
     }
-    await pause(running, random);
+    await pause(state, random);
   }
 }
 
-async function pause({ pauseMs, signal }: Running, random: Random): Promise<void> {
+async function pause({ pauseMs, signal }: ClientState, random: Random): Promise<void> {
   await delay(pauseMs * 2 * random.float(), undefined, { signal }).catch(() => undefined);
 }
 
-type Following = Pick<StoreClientOptions, "nodes" | "nowNs" | "signal"> & {
-  readonly follower: Follower;
+type WatchOptions = Pick<StoreClientOptions, "nodes" | "nowNs" | "signal"> & {
+  readonly follower: WatchCursor;
   readonly node: number;
 };
 
@@ -197,16 +197,27 @@ type Following = Pick<StoreClientOptions, "nodes" | "nowNs" | "signal"> & {
  * Watches the keys below `chaos/` and the cluster's own, from the follower's revision on, at `node` first. Nothing else
  * is written, so every revision has to come.
  */
-export async function follow({ nodes, follower, node, nowNs, signal }: Following): Promise<void> {
-  const wholeStore = { key: bytesOf("\0"), range_end: bytesOf("dstack-cluster/\xff") };
+export async function watchWithFailover({
+  nodes,
+  follower,
+  node,
+  nowNs,
+  signal,
+}: WatchOptions): Promise<void> {
+  const wholeStore = { key: toBytes("\0"), range_end: toBytes("dstack-cluster/\xff") };
   for (let at = node; !signal.aborted; at += 1) {
-    const start_revision = follower.seen() + 1;
+    const start_revision = follower.lastRevision() + 1;
     const create_request = create(schema.watchCreateRequest, { ...wholeStore, start_revision });
     const url = nodes[at % nodes.length]?.url ?? "";
-    await listen({ url, silentMs, signal }, watch, { create_request }, ({ events, canceled }) => {
-      follower.take(events.map(eventOf), nowNs());
-      return !canceled;
-    });
+    await streamEtcd(
+      { url, silentMs, signal },
+      watch,
+      { create_request },
+      ({ events, canceled }) => {
+        follower.addEvents(events.map(toEvent), nowNs());
+        return !canceled;
+      },
+    );
     await delay(20, undefined, { signal }).catch(() => undefined);
   }
 }

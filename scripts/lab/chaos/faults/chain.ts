@@ -1,18 +1,18 @@
-/** Faults of the chain, of its answers to nodes, and of the guest agents. */
+/** Faults of the chain, of its responses to nodes, and of the guest agents. */
 import { becomes } from "../../../lib/wait.ts";
 import type { LeverRequest } from "../../../local/control/words.ts";
 import { lieNames } from "../../../local/network/lies.ts";
-import { always, atFollowers, type Fault, never, others, type Stage } from "./fault.ts";
+import { always, atFollowers, type Fault, type FaultContext, never, otherNodes } from "./fault.ts";
 
 const chainStop: Fault = {
   name: "chain-stop",
-  about: "the chain is away",
+  about: "the chain is unreachable",
   needs: [],
   nodesMin: 1,
   targets: ["all"],
   holdMs: [1_500, 3_500],
   writesGoOn: always,
-  async strike({ subject }) {
+  async inject({ subject }) {
     const { chain } = subject.cluster;
     await chain.stop();
     return { affected: [], heal: chain.start };
@@ -28,7 +28,7 @@ function slowBlocks(seconds: number, holdMs: readonly [number, number]): Fault {
     targets: ["leader"],
     holdMs,
     writesGoOn: never,
-    async strike({ subject, target }) {
+    async inject({ subject, target }) {
       const { chain, nodes } = subject.cluster;
       await chain.setBlockTime(seconds);
       await nodes.kill(target);
@@ -45,7 +45,7 @@ function slowBlocks(seconds: number, holdMs: readonly [number, number]): Fault {
 
 const blocksMax = 3;
 
-function takenBack(how: "reorg" | "rollback", about: string): Fault {
+function revertBlocksFault(how: "reorg" | "rollback", about: string): Fault {
   return {
     name: `chain-${how}`,
     about,
@@ -54,12 +54,12 @@ function takenBack(how: "reorg" | "rollback", about: string): Fault {
     targets: ["leader"],
     holdMs: [3_000, 6_000],
     writesGoOn: never,
-    async strike(stage) {
+    async inject(stage) {
       const { subject, random } = stage;
       const { chain } = subject.cluster;
       await changeLeader(stage);
-      const taken = await chain.takeBack(how, random.integer(1, blocksMax));
-      const detail = `${taken} ${taken === 1 ? "block" : "blocks"}`;
+      const reverted = await chain.takeBack(how, random.integer(1, blocksMax));
+      const detail = `${reverted} ${reverted === 1 ? "block" : "blocks"}`;
       // The next block shows the nodes what became of the last ones.
       return { affected: [], detail, heal: () => chain.mine(1) };
     },
@@ -68,18 +68,26 @@ function takenBack(how: "reorg" | "rollback", about: string): Fault {
 
 const changesWithinMs = 8_000;
 
-/** Gives the chain a term to take back. @throws Error if no leader could be asked to go */
-async function changeLeader({ subject, random, leaderNow, untilLeads }: Stage): Promise<void> {
+/**
+ * Changes the leader, so that the chain has a term to revert.
+ * @throws Error if no leader could be asked to hand over
+ */
+async function changeLeader({
+  subject,
+  random,
+  currentLeader: leaderNow,
+  waitForLeader: untilLeads,
+}: FaultContext): Promise<void> {
   let refusal: unknown = null;
   let successor = 0;
   const changed = await becomes(async () => {
     const leader = leaderNow();
-    successor = random.pick(others(subject, leader));
+    successor = random.pick(otherNodes(subject, leader));
     try {
       await subject.cluster.handOver(leader, successor);
       return true;
     } catch (error) {
-      // By now another node leads than the nodes said.
+      // The leader has changed since the nodes last reported it.
       refusal = error;
       return false;
     }
@@ -93,7 +101,7 @@ type Rpc = Extract<LeverRequest, { readonly kind: "rpc" }>;
 function rpcFault(
   name: string,
   about: string,
-  toldBy: (stage: Stage) => Pick<Rpc, "behaviour" | "nth">,
+  chooseBehaviour: (stage: FaultContext) => Pick<Rpc, "behaviour" | "nth">,
 ): Fault {
   const lies = name === "rpc-lies";
   return {
@@ -104,10 +112,10 @@ function rpcFault(
     targets: ["leader", "follower"],
     holdMs: [1_500, 3_500],
     writesGoOn: lies ? never : always,
-    async strike(stage) {
+    async inject(stage) {
       const { subject, target } = stage;
       const { chain, releaseLevers } = subject.cluster;
-      await subject.cluster.pull({ kind: "rpc", numbers: [target], ...toldBy(stage) });
+      await subject.cluster.pull({ kind: "rpc", numbers: [target], ...chooseBehaviour(stage) });
       // A node asks for more than the newest block only when there is a new one.
       await chain.mine(1);
       return {
@@ -121,20 +129,20 @@ function rpcFault(
   };
 }
 
-const agentAway: Fault = {
+const agentUnreachable: Fault = {
   name: "agent-away",
-  about: "a node restarts while its guest agent is away",
+  about: "a node restarts while its guest agent is unreachable",
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [1_000, 3_000],
   writesGoOn: atFollowers,
-  async strike({ subject, target }) {
+  async inject({ subject, target }) {
     const { agents, nodes } = subject.cluster;
     await agents.hide(target);
     await nodes.kill(target);
     await nodes.start(target);
-    return { affected: [target], heal: async () => void (await agents.bringBack()) };
+    return { affected: [target], heal: async () => void (await agents.restore()) };
   },
 };
 
@@ -146,10 +154,10 @@ const agentsKilled: Fault = {
   targets: ["all"],
   holdMs: [1_000, 3_000],
   writesGoOn: always,
-  async strike({ subject }) {
+  async inject({ subject }) {
     const { agents } = subject.cluster;
     await agents.stop();
-    return { affected: [], heal: async () => void (await agents.bringBack()) };
+    return { affected: [], heal: async () => void (await agents.restore()) };
   },
 };
 
@@ -157,17 +165,20 @@ export const chainFaults: readonly Fault[] = [
   chainStop,
   slowBlocks(2, [3_000, 6_000]),
   slowBlocks(12, [14_000, 18_000]),
-  takenBack("reorg", "the chain's last blocks, a change of leader in them, give way to empty ones"),
-  takenBack("rollback", "the chain goes back by some blocks, a change of leader in them"),
+  revertBlocksFault(
+    "reorg",
+    "a reorg replaces the last blocks, which include a leader change, by empty ones",
+  ),
+  revertBlocksFault("rollback", "the chain rolls back some blocks, which include a leader change"),
   rpcFault("rpc-away", "a node's endpoint ends every connection", () => ({ behaviour: "away" })),
   rpcFault("rpc-hangs", "a node's endpoint never answers", () => ({ behaviour: "hangs" })),
-  rpcFault("rpc-slow", "a node's endpoint takes 1.5 s for each answer", () => ({
+  rpcFault("rpc-slow", "a node's endpoint takes 1.5 s for each response", () => ({
     behaviour: "slow",
   })),
   rpcFault("rpc-lies", "a node's endpoint lies about mandate, leader or roster", ({ random }) => ({
     behaviour: `lies-${random.pick(lieNames)}`,
     nth: random.integer(0, 8),
   })),
-  agentAway,
+  agentUnreachable,
   agentsKilled,
 ];

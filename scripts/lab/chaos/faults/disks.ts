@@ -1,8 +1,8 @@
 /** Faults of disks. */
 import { setTimeout as delay } from "node:timers/promises";
-import { whileStill } from "../../breakable.ts";
+import { whilePaused } from "../../breakable.ts";
 import { flipBit } from "../../diskFaults/flipBit.ts";
-import { always, atFollowers, type Fault, never, numbersOf } from "./fault.ts";
+import { always, atFollowers, type Fault, never, nodeNumbers } from "./fault.ts";
 
 const oldDisk: Fault = {
   name: "old-disk",
@@ -12,9 +12,9 @@ const oldDisk: Fault = {
   targets: ["leader", "follower"],
   holdMs: [1_000, 3_000],
   writesGoOn: atFollowers,
-  async strike({ subject: { cluster }, target, holdMs }) {
+  async inject({ subject: { cluster }, target, holdMs }) {
     const { nodes, disks } = cluster;
-    await whileStill(cluster, target, () => disks.save(target));
+    await whilePaused(cluster, target, () => disks.save(target));
     await delay(holdMs / 2);
     await nodes.kill(target);
     return {
@@ -35,7 +35,7 @@ const emptyDisk: Fault = {
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
   writesGoOn: atFollowers,
-  async strike({ subject, target }) {
+  async inject({ subject, target }) {
     const { nodes, disks } = subject.cluster;
     await nodes.kill(target);
     return {
@@ -56,7 +56,7 @@ const flippedBit: Fault = {
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
   writesGoOn: atFollowers,
-  async strike({ subject, target, random }) {
+  async inject({ subject, target, random }) {
     const { nodes } = subject.cluster;
     await nodes.kill(target);
     const heal = () => nodes.start(target);
@@ -78,7 +78,7 @@ const slowDisk: Fault = {
   targets: ["leader", "follower"],
   holdMs: [3_000, 8_000],
   writesGoOn: always,
-  async strike({ subject, target, random }) {
+  async inject({ subject, target, random }) {
     const delayMs = random.integer(200, 2_000);
     const heal = await subject.impairDisk(target, { delayMs, isFull: false });
     return { affected: [target], detail: `${delayMs} ms a write`, heal };
@@ -94,7 +94,7 @@ const fullDisk: Fault = {
   // A leader hands over after five seconds.
   holdMs: [3_000, 9_000],
   writesGoOn: always,
-  async strike({ subject, target }) {
+  async inject({ subject, target }) {
     const heal = await subject.impairDisk(target, { delayMs: 0, isFull: true });
     return { affected: [target], heal };
   },
@@ -108,15 +108,14 @@ const fullFileSystem: Fault = {
   targets: ["leader", "follower"],
   holdMs: [2_000, 4_000],
   writesGoOn: atFollowers,
-  async strike({ subject, target }) {
+  async inject({ subject, target }) {
     return { affected: [target], heal: await subject.fillDisk(target) };
   },
 };
 
 /**
  * Protocol, section 1: fewer than a quorum may be rolled back into a cold start. Here the last
- * anchor bounds what is lost: if the disks are older, the cluster waits for an operator rather than
- * go on.
+ * anchor bounds what is lost: if the disks are older, the cluster waits for an operator instead of continuing.
  */
 const allOldDisks: Fault = {
   name: "all-old-disks",
@@ -127,11 +126,11 @@ const allOldDisks: Fault = {
   holdMs: [1_000, 3_000],
   beyond: true,
   writesGoOn: never,
-  async strike({ subject, holdMs }) {
+  async inject({ subject, holdMs }) {
     const { cluster } = subject;
     const { nodes, disks } = cluster;
-    const all = numbersOf(subject);
-    await Promise.all(all.map((number) => whileStill(cluster, number, () => disks.save(number))));
+    const all = nodeNumbers(subject);
+    await Promise.all(all.map((number) => whilePaused(cluster, number, () => disks.save(number))));
     await delay(holdMs / 2);
     await Promise.all(all.map(nodes.kill));
     return {

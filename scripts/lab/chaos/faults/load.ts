@@ -1,7 +1,7 @@
 /** Faults that clients cause by asking for as much as the limits allow. */
 import { largestCalls } from "../../largestCalls/all.ts";
 import { type LargeCall, send } from "../../largestCalls/call.ts";
-import { always, type Fault, type Stage } from "./fault.ts";
+import { always, type Fault, type FaultContext } from "./fault.ts";
 
 const callsAtOnce = 8;
 
@@ -13,7 +13,7 @@ const largeCalls: Fault = {
   targets: ["leader"],
   holdMs: [3_000, 6_000],
   writesGoOn: always,
-  async strike(stage) {
+  async inject(stage) {
     const { url = "" } = stage.subject.nodes[stage.target - 1] ?? {};
     // Calls that change something would delete what the clients look for.
     const calls = (await largestCalls(url)).flat().filter(({ changesNothing }) => changesNothing);
@@ -30,7 +30,7 @@ const largeCalls: Fault = {
 };
 
 async function keepSending(
-  { random }: Stage,
+  { random }: FaultContext,
   url: string,
   calls: readonly LargeCall[],
   signal: AbortSignal,
@@ -50,7 +50,7 @@ const compaction: Fault = {
   targets: ["all"],
   holdMs: [3_000, 6_000],
   writesGoOn: always,
-  async strike({ longReads, random }) {
+  async inject({ longReads, random }) {
     const end = new AbortController();
     const reading = longReads.run(random, end.signal);
     return {

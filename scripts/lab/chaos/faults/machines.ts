@@ -1,15 +1,15 @@
 /** Faults of machines: processes end, freeze or get a clone, and clocks jump. */
 import { setTimeout as delay } from "node:timers/promises";
-import { whileStill } from "../../breakable.ts";
+import { whilePaused } from "../../breakable.ts";
 import {
   always,
   atFollowers,
   type Fault,
+  type FaultContext,
+  injectFault,
   never,
-  numbersOf,
-  others,
-  pull,
-  type Stage,
+  nodeNumbers,
+  otherNodes,
 } from "./fault.ts";
 
 const hourMs = 3_600_000;
@@ -22,7 +22,7 @@ const kill: Fault = {
   targets: ["leader", "follower"],
   holdMs: [300, 2_500],
   writesGoOn: atFollowers,
-  async strike({ subject, target }) {
+  async inject({ subject, target }) {
     const { nodes } = subject.cluster;
     await nodes.kill(target);
     return { affected: [target], heal: () => nodes.start(target) };
@@ -37,7 +37,7 @@ const pause: Fault = {
   targets: ["leader", "follower"],
   holdMs: [300, 2_000],
   writesGoOn: atFollowers,
-  async strike({ subject, target }) {
+  async inject({ subject, target }) {
     const { nodes } = subject.cluster;
     await nodes.pause(target);
     return { affected: [target], heal: () => nodes.resume(target) };
@@ -52,9 +52,9 @@ const pauseAtQuorum: Fault = {
   targets: ["leader"],
   holdMs: [1_500, 3_000],
   writesGoOn: never,
-  async strike(stage) {
-    const { subject, target } = stage;
-    const detail = await stopAtAcks(stage);
+  async inject(context) {
+    const { subject, target } = context;
+    const detail = await stopAtAcks(context);
     return { affected: [target], detail, heal: () => subject.cluster.nodes.resume(target) };
   },
 };
@@ -65,11 +65,11 @@ const ackTimeoutMs = 2_000;
  * Best effort: the traffic is encrypted, so what followers next send to the leader is taken for the
  * acks of the write just sent.
  */
-async function stopAtAcks({ subject, target, write }: Stage): Promise<string> {
+async function stopAtAcks({ subject, target, write }: FaultContext): Promise<string> {
   const acksWanted = Math.floor(subject.nodes.length / 2);
   const acked = new Set<number>();
   const { promise: stopped, resolve, reject } = Promise.withResolvers<string>();
-  const ends = others(subject, target).map((follower) =>
+  const unsubscribes = otherNodes(subject, target).map((follower) =>
     subject.onDelivery(follower, target, () => {
       acked.add(follower);
       if (acked.size < acksWanted) return;
@@ -80,9 +80,9 @@ async function stopAtAcks({ subject, target, write }: Stage): Promise<string> {
     }),
   );
   write(target);
-  const late = delay(ackTimeoutMs, "no acks were seen: stopped all the same");
-  const detail = await Promise.race([stopped, late]);
-  for (const end of ends) end();
+  const timeout = delay(ackTimeoutMs, "no acks were seen: stopped anyway");
+  const detail = await Promise.race([stopped, timeout]);
+  for (const end of unsubscribes) end();
   await subject.cluster.nodes.pause(target);
   return detail;
 }
@@ -95,9 +95,9 @@ const killAll: Fault = {
   targets: ["all"],
   holdMs: [200, 2_000],
   writesGoOn: never,
-  async strike({ subject }) {
+  async inject({ subject }) {
     const { nodes } = subject.cluster;
-    const all = numbersOf(subject);
+    const all = nodeNumbers(subject);
     await Promise.all(all.map(nodes.kill));
     return { affected: all, heal: async () => void (await Promise.all(all.map(nodes.start))) };
   },
@@ -111,9 +111,9 @@ const clone: Fault = {
   targets: ["leader", "follower"],
   holdMs: [1_500, 3_500],
   writesGoOn: never,
-  async strike({ subject: { cluster }, target, holdMs }) {
+  async inject({ subject: { cluster }, target, holdMs }) {
     const { clones, nodes } = cluster;
-    await whileStill(cluster, target, () => clones.prepare(target));
+    await whilePaused(cluster, target, () => clones.prepare(target));
     await clones.start(target);
     // The hold begins once the clone runs, however long its start takes.
     await delay(holdMs);
@@ -137,8 +137,8 @@ function clockJump(name: string, byMs: number, about: string): Fault {
     targets: ["leader", "follower"],
     holdMs: [1_500, 3_500],
     writesGoOn: always,
-    strike: ({ subject, target }) =>
-      pull(subject, { kind: "clock", numbers: [target], offMs: byMs }, []),
+    inject: ({ subject, target }) =>
+      injectFault(subject, { kind: "clock", numbers: [target], offMs: byMs }, []),
   };
 }
 
@@ -152,9 +152,9 @@ const handOver: Fault = {
   targets: ["all"],
   holdMs: [3_000, 6_000],
   writesGoOn: never,
-  async strike(stage) {
+  async inject(context) {
     const end = new AbortController();
-    const running = keepHandingOver(stage, end.signal);
+    const running = keepHandingOver(context, end.signal);
     return {
       affected: [],
       async heal() {
@@ -166,12 +166,12 @@ const handOver: Fault = {
 };
 
 async function keepHandingOver(
-  { subject, random, leaderNow }: Stage,
+  { subject, random, currentLeader }: FaultContext,
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
-    const leader = leaderNow();
-    const successor = random.pick(others(subject, leader));
+    const leader = currentLeader();
+    const successor = random.pick(otherNodes(subject, leader));
     // This is refused if another node leads by now: there is another try in the next second.
     await subject.cluster.handOver(leader, successor).catch(() => undefined);
     await delay(handOverEveryMs, undefined, { signal }).catch(() => undefined);

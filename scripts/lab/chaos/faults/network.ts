@@ -3,11 +3,11 @@ import {
   always,
   atFollowers,
   type Fault,
+  type FaultContext,
+  injectFault,
   never,
-  numbersOf,
-  others,
-  pull,
-  type Stage,
+  nodeNumbers,
+  otherNodes,
 } from "./fault.ts";
 
 const isolate: Fault = {
@@ -18,8 +18,8 @@ const isolate: Fault = {
   targets: ["leader", "follower"],
   holdMs: [1_200, 4_000],
   writesGoOn: atFollowers,
-  strike: ({ subject, target }) =>
-    pull(subject, { kind: "partition", numbers: [target], oneWay: false }, [target]),
+  inject: ({ subject, target }) =>
+    injectFault(subject, { kind: "partition", numbers: [target], oneWay: false }, [target]),
 };
 
 const split: Fault = {
@@ -30,18 +30,18 @@ const split: Fault = {
   targets: ["leader"],
   holdMs: [1_500, 3_500],
   writesGoOn: never,
-  async strike({ subject, target, random }) {
+  async inject({ subject, target, random }) {
     const size = Math.floor((subject.nodes.length - 1) / 2);
-    const minority = [target, ...shuffled(others(subject, target), random).slice(0, size - 1)];
-    return pull(subject, { kind: "partition", numbers: minority, oneWay: false }, minority);
+    const minority = [target, ...shuffle(otherNodes(subject, target), random).slice(0, size - 1)];
+    return injectFault(subject, { kind: "partition", numbers: minority, oneWay: false }, minority);
   },
 };
 
-/** @param unheardOf the nodes that only each other can hear */
+/** @param chooseMuted returns the nodes whose messages reach only each other */
 function oneWay(
   name: string,
   about: string,
-  unheardOf: (stage: Stage) => readonly number[],
+  chooseMuted: (context: FaultContext) => readonly number[],
 ): Fault {
   return {
     name,
@@ -51,17 +51,19 @@ function oneWay(
     targets: ["leader", "follower"],
     holdMs: [1_200, 4_000],
     writesGoOn: atFollowers,
-    strike: (stage) =>
-      pull(stage.subject, { kind: "partition", numbers: unheardOf(stage), oneWay: true }, [
-        stage.target,
-      ]),
+    inject: (context) =>
+      injectFault(
+        context.subject,
+        { kind: "partition", numbers: chooseMuted(context), oneWay: true },
+        [context.target],
+      ),
   };
 }
 
 const deaf = oneWay(
   "one-way-in",
   "one node hears nobody, and is heard by all",
-  ({ subject, target }) => others(subject, target),
+  ({ subject, target }) => otherNodes(subject, target),
 );
 
 const mute = oneWay("one-way-out", "one node is heard by nobody, and hears all", ({ target }) => [
@@ -76,16 +78,20 @@ const bridge: Fault = {
   targets: ["follower"],
   holdMs: [1_500, 3_500],
   writesGoOn: always,
-  async strike({ subject, target, leader, random }) {
-    const rest = shuffled(
-      others(subject, target).filter((number) => number !== leader),
+  async inject({ subject, target, leader, random }) {
+    const rest = shuffle(
+      otherNodes(subject, target).filter((number) => number !== leader),
       random,
     );
     const half = Math.ceil(rest.length / 2);
     // The node in the middle makes the leader's half a quorum.
     const far = rest.slice(0, half);
     const near = [leader, ...rest.slice(half)];
-    return pull(subject, { kind: "partition", numbers: far, from: near, oneWay: false }, far);
+    return injectFault(
+      subject,
+      { kind: "partition", numbers: far, from: near, oneWay: false },
+      far,
+    );
   },
 };
 
@@ -97,9 +103,9 @@ const slow: Fault = {
   targets: ["all"],
   holdMs: [1_500, 3_500],
   writesGoOn: always,
-  strike({ subject }) {
+  inject({ subject }) {
     const slowness = { delayMs: 40, jitterMs: 40, bytesPerSecond: 250_000 };
-    return pull(subject, { kind: "slow", numbers: numbersOf(subject), ...slowness }, []);
+    return injectFault(subject, { kind: "slow", numbers: nodeNumbers(subject), ...slowness }, []);
   },
 };
 
@@ -111,8 +117,8 @@ const lossy: Fault = {
   targets: ["all"],
   holdMs: [1_500, 3_500],
   writesGoOn: never,
-  strike: ({ subject }) =>
-    pull(subject, { kind: "lossy", numbers: numbersOf(subject), lossPercent: 5 }, []),
+  inject: ({ subject }) =>
+    injectFault(subject, { kind: "lossy", numbers: nodeNumbers(subject), lossPercent: 5 }, []),
 };
 
 const resetEveryMs = 300;
@@ -125,7 +131,7 @@ const resets: Fault = {
   targets: ["leader", "follower"],
   holdMs: [1_500, 3_500],
   writesGoOn: atFollowers,
-  async strike({ subject, target }) {
+  async inject({ subject, target }) {
     const reset = () => subject.cluster.pull({ kind: "reset", numbers: [target] });
     await reset();
     const timer = setInterval(reset, resetEveryMs);
@@ -144,7 +150,7 @@ export const networkFaults: readonly Fault[] = [
   resets,
 ];
 
-function shuffled(
+function shuffle(
   numbers: readonly number[],
   { integer }: { integer(min: number, max: number): number },
 ): readonly number[] {

@@ -1,5 +1,5 @@
 /**
- * One store's changes as its watches tell them. Each revision must come once, in order, complete,
+ * One store's changes as its watches report them. Each revision must come once, in order, complete,
  * and the same at every member.
  */
 
@@ -11,7 +11,7 @@ export type Change = { readonly key: string; readonly value: string | null };
 export type Event = Change & { readonly revision: number };
 
 /** Converts an event of etcd's API. */
-export function eventOf({ type, kv }: WatchEvent): Event {
+export function toEvent({ type, kv }: WatchEvent): Event {
   const { key = "", value = "", mod_revision: revision = 0 } = kv ?? {};
   return { revision, key, value: type === "PUT" ? decodeValue(value) : null };
 }
@@ -22,15 +22,15 @@ export type SeenChanges = {
   readonly at: number;
 };
 
-export type Follower = {
+export type WatchCursor = {
   /** The last revision that the watch has seen. It goes on at the next one, at any member. */
-  seen(): number;
-  /** Takes the events of one answer. */
-  take(events: readonly Event[], at: number): void;
+  lastRevision(): number;
+  /** Adds the events of one watch response. */
+  addEvents(events: readonly Event[], at: number): void;
 };
 
 export type Changes = {
-  follow(name: string, after: number): Follower;
+  follow(name: string, after: number): WatchCursor;
   /** By revision, ascending. */
   readonly observed: ReadonlyMap<number, SeenChanges>;
   readonly wrong: readonly string[];
@@ -38,28 +38,31 @@ export type Changes = {
 
 export function createChanges(): Changes {
   const reported = new Map<number, SeenChanges>();
-  const wrong: string[] = [];
+  const violations: string[] = [];
 
-  function note(name: string, revision: number, next: SeenChanges): void {
+  function record(name: string, revision: number, next: SeenChanges): void {
     const known = reported.get(revision);
     if (known === undefined) reported.set(revision, next);
-    else if (textOf(known) !== textOf(next)) {
-      wrong.push(`${name} was told ${textOf(next)} of ${revision}, another ${textOf(known)}`);
+    else if (formatChanges(known) !== formatChanges(next)) {
+      violations.push(
+        `${name} was told ${formatChanges(next)} of ${revision}, another ${formatChanges(known)}`,
+      );
     }
   }
 
   return {
     observed: reported,
-    wrong,
+    wrong: violations,
     follow(name, after) {
       let seen = after;
       return {
-        seen: () => seen,
-        take(events, at) {
-          for (const { revision, changes } of revisionsIn(events)) {
-            if (revision !== seen + 1) wrong.push(`${name} was told ${revision} after ${seen}`);
+        lastRevision: () => seen,
+        addEvents(events, at) {
+          for (const { revision, changes } of groupByRevision(events)) {
+            if (revision !== seen + 1)
+              violations.push(`${name} was told ${revision} after ${seen}`);
             seen = revision;
-            note(name, revision, { changes, at });
+            record(name, revision, { changes, at });
           }
         },
       };
@@ -67,7 +70,7 @@ export function createChanges(): Changes {
   };
 }
 
-function revisionsIn(events: readonly Event[]) {
+function groupByRevision(events: readonly Event[]) {
   const revisions: { readonly revision: number; readonly changes: Change[] }[] = [];
   for (const { revision, key, value } of events) {
     const last = revisions.at(-1);
@@ -77,4 +80,4 @@ function revisionsIn(events: readonly Event[]) {
   return revisions;
 }
 
-const textOf = ({ changes }: SeenChanges): string => JSON.stringify(changes);
+const formatChanges = ({ changes }: SeenChanges): string => JSON.stringify(changes);

@@ -4,7 +4,7 @@ import type { Model, Operation } from "./linearizability.ts";
 export type CounterInput =
   | { readonly kind: "increment"; readonly by: number }
   | { readonly kind: "read" };
-/** An increment answers with the value after it, a read with the value. */
+/** An increment returns the new value, and a read the current value. */
 export type CounterOperation = Operation<CounterInput, number>;
 
 export const counterModel: Model<number, CounterInput, number> = {
@@ -13,5 +13,5 @@ export const counterModel: Model<number, CounterInput, number> = {
     const after = input.kind === "increment" ? value + input.by : value;
     return output === null || output === after ? after : null;
   },
-  keyOf: (value) => value,
+  stateKey: (value) => value,
 };

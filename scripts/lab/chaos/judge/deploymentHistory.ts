@@ -1,4 +1,4 @@
-/** Whether a deployment was there for its clients, never had more replicas than asked for, and was gone in the end. */
+/** Checks that a deployment was available, never had more replicas than requested, and was removed in the end. */
 import type { Findings } from "./findings.ts";
 
 export type DeploymentHistory = {
@@ -10,11 +10,11 @@ export type DeploymentHistory = {
   readonly running: number;
   /** Names of what the engine still had after the removal. */
   readonly left: readonly string[];
-  /** Requests that no member accepted, so that nobody carried them out. */
+  /** Requests that no member accepted, and that were therefore never executed. */
   readonly unasked: readonly ("deployment" | "removal")[];
 };
 
-export function deploymentFaults({ wanted, running, left, unasked }: DeploymentHistory): Findings {
+export function checkDeployment({ wanted, running, left, unasked }: DeploymentHistory): Findings {
   const counted = running === wanted ? [] : [`${running} of it run in the end, not ${wanted}`];
   const remains = left.map((what) => `${what} was left behind`);
   return {
@@ -26,7 +26,7 @@ export function deploymentFaults({ wanted, running, left, unasked }: DeploymentH
   };
 }
 
-export function availabilityOf({ requests }: DeploymentHistory): string {
+export function describeAvailability({ requests }: DeploymentHistory): string {
   const answered = requests.filter((request) => request.answered).length;
   const share = ((100 * answered) / Math.max(1, requests.length)).toFixed(2);
   return `a deployment answered ${answered} of ${requests.length} requests (${share} %)`;

@@ -2,7 +2,7 @@
 import type { Election, Ending, Unseen } from "../../subject.ts";
 import type { StoreEvidence } from "../clients/storeClients.ts";
 import type { Operation } from "../history.ts";
-import type { Strike } from "../nemesis.ts";
+import type { FaultRecord } from "../nemesis.ts";
 import type { LogConflict, LogEntry, UnreadLog } from "../observe/logs.ts";
 import type { ProcessorSpan } from "../observe/processor.ts";
 import type { DeploymentHistory } from "./deploymentHistory.ts";
@@ -18,22 +18,22 @@ export type Evidence = {
   readonly jobs: JobHistory;
   /** null: members ran no containers. */
   readonly deployment: DeploymentHistory | null;
-  readonly strikes: readonly Strike[];
+  readonly strikes: readonly FaultRecord[];
   readonly entries: readonly LogEntry[];
   readonly conflicts: readonly LogConflict[];
-  /** Logs that could not be read to their end once the clients were silent. */
+  /** Logs that could not be read to their end after the clients had stopped. */
   readonly unread: readonly UnreadLog[];
   readonly elections: readonly Election[];
   readonly endings: readonly Ending[];
   readonly mandates: readonly number[] | Unseen;
-  readonly finals: readonly Final[];
-  /** Why the cluster was not well at the end, or after a fault. */
+  readonly finals: readonly NodeFinalState[];
+  /** Why the cluster was unhealthy at the end, or after a fault. */
   readonly stuck: string | null;
   readonly processor: readonly ProcessorSpan[];
 };
 
-/** A node at the end of the run, with the clients silent. */
-export type Final = { readonly node: string } & (FinalState | Unseen);
+/** A node at the end of the run, after the clients have stopped. */
+export type NodeFinalState = { readonly node: string } & (FinalState | Unseen);
 
 export type FinalState = {
   readonly appliedIndex: number;

@@ -1,17 +1,17 @@
 /** Whether all nodes hold the same data once everything is over. */
-import type { Evidence, Final, FinalState } from "./evidence.ts";
+import type { Evidence, FinalState, NodeFinalState } from "./evidence.ts";
 import type { Findings } from "./findings.ts";
 import type { Replay } from "./replay.ts";
 
-type Known = Final & FinalState;
+type ObservedState = NodeFinalState & FinalState;
 
-export function statesEqual(
+export function checkStatesEqual(
   { finals, stuck }: Pick<Evidence, "finals" | "stuck">,
   { valueAt, lastIndex }: Replay,
 ): Findings {
-  const known = finals.filter((final): final is Known => !("unseen" in final));
-  const unasked = finals.flatMap((final) =>
-    "unseen" in final ? [`${final.node} could not be asked what it holds (${final.unseen})`] : [],
+  const known = finals.filter((final): final is ObservedState => !("unseen" in final));
+  const unreachable = finals.flatMap((final) =>
+    "unseen" in final ? [`${final.node} did not report its state (${final.unseen})`] : [],
   );
   const behind = known
     .filter(({ appliedIndex }) => appliedIndex < lastIndex)
@@ -21,25 +21,25 @@ export function statesEqual(
   const differing = atEnd
     .filter(({ value }) => value !== expected)
     .map(({ node, value }) => `${node} ends with ${value}, not ${expected}`);
-  const checkpoints = checkpointsEqual(known);
+  const checkpoints = checkCheckpointsEqual(known);
   // A node without a leader cannot catch up: that says nothing about its state.
-  const isWell = stuck === null;
+  const isHealthy = stuck === null;
   return {
-    violations: [...differing, ...(isWell ? behind : []), ...checkpoints.violations],
-    unknown: [...unasked, ...(isWell ? [] : behind), ...checkpoints.unknown],
+    violations: [...differing, ...(isHealthy ? behind : []), ...checkpoints.violations],
+    unknown: [...unreachable, ...(isHealthy ? [] : behind), ...checkpoints.unknown],
   };
 }
 
 /** Compares checkpoints of the same index. Different indexes cannot be compared. */
-function checkpointsEqual(finals: readonly Known[]): Findings {
-  const newest = finals.reduce<Known | undefined>(
-    (best, final) => (indexOf(final) > indexOf(best) ? final : best),
+function checkCheckpointsEqual(finals: readonly ObservedState[]): Findings {
+  const newest = finals.reduce<ObservedState | undefined>(
+    (best, final) => (checkpointIndex(final) > checkpointIndex(best) ? final : best),
     undefined,
   );
-  const others = finals.filter((final) => textOf(final) !== textOf(newest));
-  const pair = (final: Known) =>
-    `${final.node}: checkpoint ${textOf(final)}; ${newest?.node}: ${textOf(newest)}`;
-  const isComparable = (final: Known) => indexOf(final) === indexOf(newest);
+  const others = finals.filter((final) => formatCheckpoint(final) !== formatCheckpoint(newest));
+  const pair = (final: ObservedState) =>
+    `${final.node}: checkpoint ${formatCheckpoint(final)}; ${newest?.node}: ${formatCheckpoint(newest)}`;
+  const isComparable = (final: ObservedState) => checkpointIndex(final) === checkpointIndex(newest);
   return {
     violations: others.filter(isComparable).map(pair),
     unknown: others
@@ -48,11 +48,11 @@ function checkpointsEqual(finals: readonly Known[]): Findings {
   };
 }
 
-function indexOf(final: FinalState | undefined): number {
+function checkpointIndex(final: FinalState | undefined): number {
   return final?.checkpoint?.index ?? 0;
 }
 
-function textOf(final: FinalState | undefined): string {
+function formatCheckpoint(final: FinalState | undefined): string {
   const checkpoint = final?.checkpoint ?? null;
   if (checkpoint === null) return "none";
   const { index, logRoot, stateHash } = checkpoint;

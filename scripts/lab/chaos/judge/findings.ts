@@ -6,7 +6,7 @@ export type Findings = {
   readonly unknown: readonly string[];
 };
 
-export function allOf(found: readonly Findings[]): Findings {
+export function mergeFindings(found: readonly Findings[]): Findings {
   return {
     violations: found.flatMap(({ violations }) => violations),
     unknown: found.flatMap(({ unknown }) => unknown),

@@ -10,9 +10,9 @@ export type FlagChange = {
 };
 
 /** @returns contradictions to a single history: a version given twice, or one that went back */
-export function flagFaults(changes: readonly FlagChange[]): readonly string[] {
-  return [...Map.groupBy(changes, ({ flag }) => flag)].flatMap(([flag, ofFlag]) => {
-    const ordered = ofFlag.toSorted((a, b) => a.version - b.version);
+export function findFlagViolations(changes: readonly FlagChange[]): readonly string[] {
+  return [...Map.groupBy(changes, ({ flag }) => flag)].flatMap(([flag, flagChanges]) => {
+    const ordered = flagChanges.toSorted((a, b) => a.version - b.version);
     return ordered.flatMap((change, at) => {
       const before = ordered[at - 1];
       if (before === undefined) return [];

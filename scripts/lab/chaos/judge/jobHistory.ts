@@ -1,13 +1,13 @@
-/** Whether the job market kept its word to creators and workers, and its books are right. */
+/** Checks that the job market kept its guarantees to creators and workers, and that its records are consistent. */
 import type { Happening, Job } from "../../../../node/src/services/jobs/schema.ts";
 import type { Totals } from "../../../../node/src/services/jobs/totals.ts";
 import type { Change, Worker } from "../../../../node/src/services/workers/schema.ts";
 import type { Unseen } from "../../subject.ts";
 import { type Findings, onlyViolations } from "./findings.ts";
-import { flagFaults } from "./flagHistory.ts";
+import { findFlagViolations } from "./flagHistory.ts";
 
 /** An acknowledged claim, or a result accepted under it. Times are in nanoseconds of the run. */
-export type Holding = {
+export type JobClaim = {
   readonly job: string;
   readonly fence: number;
   readonly invoked: number;
@@ -15,7 +15,7 @@ export type Holding = {
 };
 
 /** The cluster's records at one moment. */
-export type JobBooks = {
+export type JobRecords = {
   /** The chain's clock, in seconds. */
   readonly chainNow: number;
   readonly nowMs: number;
@@ -27,30 +27,30 @@ export type JobBooks = {
   readonly changes: ReadonlyMap<string, Change>;
 };
 
-/** The answers that clients got, and the cluster's records at the end. */
+/** The responses that clients got, and the cluster's records at the end. */
 export type JobHistory = {
   readonly created: readonly Pick<Job, "id" | "creator">[];
-  readonly claims: readonly Holding[];
-  readonly submissions: readonly Holding[];
+  readonly claims: readonly JobClaim[];
+  readonly submissions: readonly JobClaim[];
   /** How jobs had ended, as clients were shown it. */
   readonly endings: readonly { readonly id: string; readonly status: string }[];
-  readonly books: JobBooks | Unseen;
+  readonly books: JobRecords | Unseen;
 };
 
-const final: ReadonlySet<string> = new Set(["confirmed", "cancelled", "failed", "expired"]);
+const finalStatuses: ReadonlySet<string> = new Set(["confirmed", "cancelled", "failed", "expired"]);
 
 /** Jobs that should have moved on by time alone. */
-export function overdueIn({ jobs, chainNow, nowMs }: JobBooks): readonly Job[] {
+export function findOverdueJobs({ jobs, chainNow, nowMs }: JobRecords): readonly Job[] {
   return [...jobs.values()].filter(({ status, endsAt, leaseEndsMs }) => {
-    const isSilent = leaseEndsMs !== null && leaseEndsMs <= nowMs;
-    return !final.has(status) && (endsAt <= chainNow || isSilent);
+    const isLeaseExpired = leaseEndsMs !== null && leaseEndsMs <= nowMs;
+    return !finalStatuses.has(status) && (endsAt <= chainNow || isLeaseExpired);
   });
 }
 
-/** Finds jobs that were lost, ended twice or otherwise than was said, or outlived their time. */
-export function lostJobs({ created, endings, books }: JobHistory): Findings {
-  if ("unseen" in books) return notSaid(books);
-  const rowsOf = grouped(books.history);
+/** Finds jobs that were lost, ended twice, ended differently than reported, or outlived their deadline. */
+export function checkJobEndings({ created, endings, books }: JobHistory): Findings {
+  if ("unseen" in books) return unobservedFindings(books);
+  const rowsByJob = groupRows(books.history);
   return onlyViolations([
     ...created
       .filter(({ id, creator }) => books.jobs.get(id)?.creator !== creator)
@@ -58,37 +58,42 @@ export function lostJobs({ created, endings, books }: JobHistory): Findings {
     ...endings
       .filter(({ id, status }) => books.jobs.get(id)?.status !== status)
       .map(({ id, status }) => `${id} was ${status}, and is ${books.jobs.get(id)?.status}`),
-    ...[...books.jobs.values()].flatMap((job) => strayed(job, rowsOf.get(job.id) ?? [])),
-    ...overdueIn(books).map(
+    ...[...books.jobs.values()].flatMap((job) => checkJobHistory(job, rowsByJob.get(job.id) ?? [])),
+    ...findOverdueJobs(books).map(
       ({ id, status, endsAt }) => `${id} is ${status} still: its time was over at ${endsAt}`,
     ),
   ]);
 }
 
-function notSaid({ unseen }: Unseen): Findings {
-  return { violations: [], unknown: [`no node said what it holds of jobs (${unseen})`] };
+function unobservedFindings({ unseen }: Unseen): Findings {
+  return { violations: [], unknown: [`no node returned its job records (${unseen})`] };
 }
 
 /** @param rows the job's history, in order */
-function strayed({ id, status, events }: Job, rows: readonly Happening[]): readonly string[] {
-  const ends = rows.filter(({ to }) => final.has(to)).length;
-  const isWhole =
+function checkJobHistory(
+  { id, status, events }: Job,
+  rows: readonly Happening[],
+): readonly string[] {
+  const ends = rows.filter(({ to }) => finalStatuses.has(to)).length;
+  const isComplete =
     rows.length === events && rows.every(({ from }, at) => from === (rows[at - 1]?.to ?? null));
   const last = rows.at(-1)?.to;
   return [
-    ...(isWhole ? [] : [`${id} has gaps in its history of ${events} rows`]),
-    ...(last === status ? [] : [`${id} is ${status}, and was last said to be ${last}`]),
-    ...(ends === (final.has(status) ? 1 : 0)
+    ...(isComplete ? [] : [`${id} has gaps in its history of ${events} rows`]),
+    ...(last === status ? [] : [`${id} is ${status}, but its history ends with ${last}`]),
+    ...(ends === (finalStatuses.has(status) ? 1 : 0)
       ? []
       : [`${id} is ${status}, and ended ${ends} times`]),
   ];
 }
 
 /** Each claim must have a higher fence than those before, and only the last one's result counts. */
-export function fenceFaults({ claims, submissions }: JobHistory): readonly string[] {
+export function findFenceViolations({ claims, submissions }: JobHistory): readonly string[] {
   const taken = Map.groupBy(submissions, ({ job }) => job);
   return [
-    ...flagFaults(claims.map(({ job, fence, ...at }) => ({ ...at, flag: job, version: fence }))),
+    ...findFlagViolations(
+      claims.map(({ job, fence, ...at }) => ({ ...at, flag: job, version: fence })),
+    ),
     ...[...taken]
       .filter(([, submissions]) => submissions.length > 1)
       .map(
@@ -107,10 +112,10 @@ export function fenceFaults({ claims, submissions }: JobHistory): readonly strin
 }
 
 /** Reputations, earnings and totals must agree with the histories. */
-export function bookFaults({ books }: JobHistory): Findings {
-  if ("unseen" in books) return notSaid(books);
+export function checkJobTotals({ books }: JobHistory): Findings {
+  if ("unseen" in books) return unobservedFindings(books);
   const [jobs, rows] = [[...books.jobs.values()], [...books.history.values()]];
-  const changesOf = grouped(books.changes);
+  const changesByWorker = groupRows(books.changes);
   const counts = {
     jobs: jobs.length,
     attempts: rows.filter(({ event }) => event === "claimed").length,
@@ -129,7 +134,7 @@ export function bookFaults({ books }: JobHistory): Findings {
       .filter(([name, count]) => (reported[name] ?? 0) !== count)
       .map(([name, count]) => `the totals say ${reported[name]} for ${name}, the history ${count}`),
     ...[...books.workers.values()].flatMap((worker) => {
-      const changes = changesOf.get(worker.address) ?? [];
+      const changes = changesByWorker.get(worker.address) ?? [];
       const score = changes.reduce((sum, { delta }) => sum + delta, 0);
       const done = jobs.filter(
         (job) => job.worker === worker.address && job.status === "confirmed",
@@ -148,7 +153,7 @@ export function bookFaults({ books }: JobHistory): Findings {
 }
 
 /** Groups rows by the part of the key before the number. */
-function grouped<Row>(rows: ReadonlyMap<string, Row>): ReadonlyMap<string, readonly Row[]> {
+function groupRows<Row>(rows: ReadonlyMap<string, Row>): ReadonlyMap<string, readonly Row[]> {
   const all = [...rows].sort(([a], [b]) => (a < b ? -1 : 1));
   const groups = Map.groupBy(all, ([id]) => id.slice(0, id.lastIndexOf("/")));
   return new Map([...groups].map(([id, group]) => [id, group.map(([, row]) => row)]));

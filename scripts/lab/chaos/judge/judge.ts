@@ -2,23 +2,28 @@
 
 import type { Election, Ending } from "../../subject.ts";
 import { isWrite, type Operation } from "../history.ts";
-import { type Disorder, disordersIn, overlapsIn, type Placed } from "./counterHistory.ts";
-import { deploymentFaults } from "./deploymentHistory.ts";
-import type { Evidence } from "./evidence.ts";
-import { statesEqual } from "./finalStates.ts";
-import { type Findings, onlyViolations } from "./findings.ts";
-import { flagFaults } from "./flagHistory.ts";
-import { bookFaults, fenceFaults, lostJobs } from "./jobHistory.ts";
 import {
-  acknowledgedWritesKept,
-  eachWriteAtMostOnce,
-  logsEqual,
-  readsShowStates,
+  findOrderViolations,
+  findOverlaps,
+  type OrderedOperation,
+  type OrderViolation,
+} from "./counterHistory.ts";
+import { checkDeployment } from "./deploymentHistory.ts";
+import type { Evidence } from "./evidence.ts";
+import { checkStatesEqual } from "./finalStates.ts";
+import { type Findings, onlyViolations } from "./findings.ts";
+import { findFlagViolations } from "./flagHistory.ts";
+import { checkJobEndings, checkJobTotals, findFenceViolations } from "./jobHistory.ts";
+import {
+  checkAcknowledgedWrites,
+  checkAtMostOnce,
+  checkLogsEqual,
+  checkReads,
 } from "./logChecks.ts";
 import { checkLongReads } from "./longReads.ts";
 import { type Replay, replay } from "./replay.ts";
-import { wellAgain, writesPromised, writesWentOn } from "./serviceChecks.ts";
-import { leasesKept, transactionsFit, watchesTell } from "./storeChecks.ts";
+import { checkRecovery, checkWriteAvailability, faultsThatAllowWrites } from "./serviceChecks.ts";
+import { checkLeases, checkTransactions, checkWatches } from "./storeChecks.ts";
 
 export type Finding = { readonly check: string; readonly text: string };
 export type Judgement = {
@@ -31,71 +36,79 @@ export type Judgement = {
 };
 
 /** Maximum number of findings shown for one check. The rest is counted. */
-const toldMax = 5;
+const findingsShownMax = 5;
 /** EX_TEMPFAIL: another boot of the member has replaced this one. */
-const replaced = 75;
+const replacedExitCode = 75;
 
 export function judge(evidence: Evidence): Judgement {
   const replayed = replay(evidence.entries);
   const { operations, store, jobs, entries, elections, mandates, finals, strikes } = evidence;
   const writeCount = operations.filter(isWrite).length;
-  const struck = strikes.filter(({ skipped }) => skipped === null);
+  const injected = strikes.filter(({ skipped }) => skipped === null);
   const checks: readonly Check[] = [
-    ["linearizable", `${operations.length} operations`, linearizable(evidence, replayed)],
+    [
+      "linearizable",
+      `${operations.length} operations`,
+      checkCounterLinearizable(evidence, replayed),
+    ],
     [
       "no acknowledged write lost",
       `${writeCount} writes`,
-      acknowledgedWritesKept(evidence, replayed),
+      checkAcknowledgedWrites(evidence, replayed),
     ],
-    [
-      "each write at most once",
-      `${entries.length} entries`,
-      eachWriteAtMostOnce(evidence, replayed),
-    ],
+    ["each write at most once", `${entries.length} entries`, checkAtMostOnce(evidence, replayed)],
     [
       "reads show a state there was",
       `${operations.length - writeCount} reads`,
-      readsShowStates(evidence, replayed),
+      checkReads(evidence, replayed),
     ],
     [
       "transactions linearizable",
       `${store.operations.length} transactions`,
-      transactionsFit(store),
+      checkTransactions(store),
     ],
-    ["watches tell each revision once", `${store.observed.size} revisions`, watchesTell(store)],
+    ["watches tell each revision once", `${store.observed.size} revisions`, checkWatches(store)],
     [
       "reads at old revisions have all keys",
       `${evidence.longReads.length} reads`,
       checkLongReads(evidence.longReads),
     ],
-    ["leases keep their time, and end at once", `${store.leases.length} leases`, leasesKept(store)],
+    [
+      "leases keep their time, and end at once",
+      `${store.leases.length} leases`,
+      checkLeases(store),
+    ],
     [
       "a service's changes have one history",
       `${evidence.flags.length} changes`,
-      onlyViolations(flagFaults(evidence.flags)),
+      onlyViolations(findFlagViolations(evidence.flags)),
     ],
-    ["each job ends once, in its time", `${jobs.created.length} jobs`, lostJobs(jobs)],
-    ["claims get higher fences", `${jobs.claims.length} claims`, onlyViolations(fenceFaults(jobs))],
-    ["reputation and totals equal the history", rowCount(evidence), bookFaults(jobs)],
+    ["each job ends once, in its time", `${jobs.created.length} jobs`, checkJobEndings(jobs)],
+    [
+      "claims get higher fences",
+      `${jobs.claims.length} claims`,
+      onlyViolations(findFenceViolations(jobs)),
+    ],
+    ["reputation and totals equal the history", rowCount(evidence), checkJobTotals(jobs)],
     ...deploymentChecks(evidence),
-    ["logs equal", `${entries.length} entries`, logsEqual(evidence, replayed)],
-    ["states equal", `${finals.length} nodes`, statesEqual(evidence, replayed)],
-    ["one leader a term", `${elections.length} elections`, oneLeaderATerm(elections)],
-    ["mandates in order on-chain", mandateCount(evidence), mandatesInOrder(mandates)],
-    ["no node gave up", `${finals.length} nodes`, nobodyGaveUp(evidence.endings)],
+    ["logs equal", `${entries.length} entries`, checkLogsEqual(evidence, replayed)],
+    ["states equal", `${finals.length} nodes`, checkStatesEqual(evidence, replayed)],
+    ["one leader a term", `${elections.length} elections`, checkOneLeaderPerTerm(elections)],
+    ["mandates in order on-chain", mandateCount(evidence), checkMandateOrder(mandates)],
+    ["no node gave up", `${finals.length} nodes`, checkNoFatalExit(evidence.endings)],
     [
       "writes go on where promised",
-      `${writesPromised(strikes).length} faults`,
-      writesWentOn(evidence),
+      `${faultsThatAllowWrites(strikes).length} faults`,
+      checkWriteAvailability(evidence),
     ],
-    ["well again after each fault", `${struck.length} faults`, wellAgain(evidence)],
+    ["well again after each fault", `${injected.length} faults`, checkRecovery(evidence)],
   ];
-  const findingsOf = (kind: keyof Findings) =>
-    checks.flatMap(([check, , found]) => summary(found[kind]).map((text) => ({ check, text })));
+  const collectFindings = (kind: keyof Findings) =>
+    checks.flatMap(([check, , found]) => truncate(found[kind]).map((text) => ({ check, text })));
   return {
     checks: checks.map(([check, on]) => ({ check, on })),
-    findings: findingsOf("violations"),
-    unknown: findingsOf("unknown"),
+    findings: collectFindings("violations"),
+    unknown: collectFindings("unknown"),
   };
 }
 
@@ -110,30 +123,30 @@ function mandateCount({ mandates }: Evidence): string {
 function deploymentChecks({ deployment }: Evidence): readonly Check[] {
   if (deployment === null) return [];
   const on = `${deployment.requests.length} requests`;
-  return [["as many replicas as asked for, and none left", on, deploymentFaults(deployment)]];
+  return [["as many replicas as asked for, and none left", on, checkDeployment(deployment)]];
 }
 
 type Check = readonly [check: string, on: string, found: Findings];
 
-function summary(found: readonly string[]): readonly string[] {
-  const more = found.length - toldMax;
-  return more > 0 ? [...found.slice(0, toldMax), `and ${more} more`] : found;
+function truncate(found: readonly string[]): readonly string[] {
+  const more = found.length - findingsShownMax;
+  return more > 0 ? [...found.slice(0, findingsShownMax), `and ${more} more`] : found;
 }
 
-function linearizable({ operations }: Evidence, { applied }: Replay): Findings {
-  const placed = operations.flatMap((operation) => placeOf(operation, applied));
+function checkCounterLinearizable({ operations }: Evidence, { applied }: Replay): Findings {
+  const ordered = operations.flatMap((operation) => toOrderedOperation(operation, applied));
   return onlyViolations([
-    ...overlapsIn(placed).map((pair) => `two increments took the same step: ${describe(pair)}`),
-    ...disordersIn(placed).map((pair) => `it went back: ${describe(pair)}`),
+    ...findOverlaps(ordered).map((pair) => `two increments took the same step: ${describe(pair)}`),
+    ...findOrderViolations(ordered).map((pair) => `it went back: ${describe(pair)}`),
   ]);
 }
 
 type AppliedBy = Replay["applied"];
 
-function placeOf(operation: Operation, applied: AppliedBy): readonly Placed[] {
+function toOrderedOperation(operation: Operation, applied: AppliedBy): readonly OrderedOperation[] {
   const { id, kind, by, outcome, value, invokedNs: invoked, completedNs } = operation;
   if (kind === "local-read" || outcome === "failed") return [];
-  // A repeat takes no effect: it gets the answer of the first one, however long ago that was.
+  // A repeat has no effect: it gets the response to the first request, however long ago that was.
   if (kind === "repeat") return [];
   const known = outcome === "ok";
   if (kind === "read") {
@@ -147,12 +160,12 @@ function placeOf(operation: Operation, applied: AppliedBy): readonly Placed[] {
   return [{ id, kind: "increment", before: after - by, after, invoked, returned }];
 }
 
-function describe({ earlier, later }: Disorder): string {
-  const one = ({ id, kind, after }: Placed) => `operation ${id} (${kind} to ${after})`;
+function describe({ earlier, later }: OrderViolation): string {
+  const one = ({ id, kind, after }: OrderedOperation) => `operation ${id} (${kind} to ${after})`;
   return `${one(earlier)} ended before ${one(later)} began`;
 }
 
-function oneLeaderATerm(elections: readonly Election[]): Findings {
+function checkOneLeaderPerTerm(elections: readonly Election[]): Findings {
   const leaders = new Map<number, Election>();
   const twice = elections.flatMap((election) => {
     const first = leaders.get(election.term);
@@ -166,7 +179,7 @@ function oneLeaderATerm(elections: readonly Election[]): Findings {
   return onlyViolations(twice);
 }
 
-function mandatesInOrder(mandates: Evidence["mandates"]): Findings {
+function checkMandateOrder(mandates: Evidence["mandates"]): Findings {
   if ("unseen" in mandates) {
     return { violations: [], unknown: [`the chain could not be asked (${mandates.unseen})`] };
   }
@@ -177,10 +190,10 @@ function mandatesInOrder(mandates: Evidence["mandates"]): Findings {
   );
 }
 
-function nobodyGaveUp(endings: readonly Ending[]): Findings {
+function checkNoFatalExit(endings: readonly Ending[]): Findings {
   return onlyViolations(
     endings
-      .filter(({ exitCode }) => exitCode !== replaced)
+      .filter(({ exitCode }) => exitCode !== replacedExitCode)
       .map(({ node, exitCode, why }) => `${node} ended with exit code ${exitCode}: ${why}`),
   );
 }

@@ -1,4 +1,4 @@
-/** Whether leases kept their word: no key of a lease goes early, and all go at once. */
+/** Checks the guarantees of leases: no key of a lease is deleted early, and all are deleted at once. */
 import type { Changes } from "./changes.ts";
 
 export type Lease = {
@@ -10,7 +10,7 @@ export type Lease = {
 };
 
 /** @param endedBy the time by which a lease that nobody renews must have ended */
-export function brokenLeases(
+export function findLeaseViolations(
   leases: readonly Lease[],
   { observed }: Pick<Changes, "observed">,
   endedBy: number,

@@ -1,5 +1,5 @@
 /**
- * Compares what clients were told with the log.
+ * Compares the responses that clients got with the log.
  *
  * Nodes keep only the last part of their log, and may not answer. So a missing entry was lost only if the nodes showed
  * all there is.
@@ -17,17 +17,17 @@ type SeenLog = {
   readonly why: string | null;
 };
 
-function seenOf({ unread, stuck }: Evidence, { firstGap, lastIndex }: Replay): SeenLog {
+function findSeenLog({ unread, stuck }: Evidence, { firstGap, lastIndex }: Replay): SeenLog {
   if (firstGap !== null) return { end: firstGap, why: `no node showed entry ${firstGap}` };
   const end = lastIndex + 1;
   const [missing] = unread;
-  if (missing !== undefined) return { end, why: unreadText(missing) };
+  if (missing !== undefined) return { end, why: describeUnreadLog(missing) };
   // Without a leader, nodes may hold entries that they do not know to be committed.
-  return { end, why: stuck === null ? null : "the cluster was not well in the end" };
+  return { end, why: stuck === null ? null : "the cluster was unhealthy at the end" };
 }
 
-export function acknowledgedWritesKept(evidence: Evidence, replayed: Replay): Findings {
-  const seen = seenOf(evidence, replayed);
+export function checkAcknowledgedWrites(evidence: Evidence, replayed: Replay): Findings {
+  const seen = findSeenLog(evidence, replayed);
   const violations: string[] = [];
   let unseenCount = 0;
   for (const { id, by, outcome, value, index } of evidence.operations.filter(isWrite)) {
@@ -43,28 +43,28 @@ export function acknowledgedWritesKept(evidence: Evidence, replayed: Replay): Fi
       );
     }
   }
-  return { violations, unknown: beyond(unseenCount, "acknowledged writes", seen) };
+  return { violations, unknown: describeUnseen(unseenCount, "acknowledged writes", seen) };
 }
 
-export function eachWriteAtMostOnce(evidence: Evidence, replayed: Replay): Findings {
+export function checkAtMostOnce(evidence: Evidence, replayed: Replay): Findings {
   const writes = evidence.operations.filter(isWrite);
-  const made = new Map(writes.map((write) => [write.by, write]));
+  const writesByAmount = new Map(writes.map((write) => [write.by, write]));
   const denied = writes.flatMap(({ id, by, outcome, kind, error }) => {
     const entry = replayed.applied.get(by ?? 0);
     if (outcome !== "failed" || kind !== "increment" || entry === undefined) return [];
     return [`write ${id} was refused for good (${error}), but stands at ${entry.index}`];
   });
-  const unasked = [...replayed.applied.values()]
-    .filter(({ by }) => !made.has(by))
+  const unrequested = [...replayed.applied.values()]
+    .filter(({ by }) => !writesByAmount.has(by))
     .map(({ by, index }) => `entry ${index} adds ${by}, which nobody asked for`);
-  const { end, why } = seenOf(evidence, replayed);
+  const { end, why } = findSeenLog(evidence, replayed);
   return {
-    violations: [...replayed.wrong, ...denied, ...unasked],
+    violations: [...replayed.wrong, ...denied, ...unrequested],
     unknown: why === null ? [] : [`what entries from ${end} on did: ${why}`],
   };
 }
 
-export function readsShowStates(evidence: Evidence, replayed: Replay): Findings {
+export function checkReads(evidence: Evidence, replayed: Replay): Findings {
   const violations: string[] = [];
   let unseenCount = 0;
   for (const { id, kind, outcome, value, index, node } of evidence.operations.filter(isRead)) {
@@ -77,25 +77,28 @@ export function readsShowStates(evidence: Evidence, replayed: Replay): Findings 
       );
     }
   }
-  return { violations, unknown: beyond(unseenCount, "reads", seenOf(evidence, replayed)) };
+  return {
+    violations,
+    unknown: describeUnseen(unseenCount, "reads", findSeenLog(evidence, replayed)),
+  };
 }
 
 function isRead({ kind }: Operation): boolean {
   return kind === "read" || kind === "local-read";
 }
 
-function beyond(count: number, what: string, { end, why }: SeenLog): readonly string[] {
+function describeUnseen(count: number, what: string, { end, why }: SeenLog): readonly string[] {
   if (count === 0) return [];
   return [
     `${count} of the ${what}, as of entry ${end} or later: ${why ?? "no node showed so many entries"}`,
   ];
 }
 
-export function logsEqual(
+export function checkLogsEqual(
   { conflicts, entries, unread }: Evidence,
   { firstGap }: Replay,
 ): Findings {
-  const fallen = entries.flatMap(({ index, term }, at) => {
+  const termDecreases = entries.flatMap(({ index, term }, at) => {
     const before = entries[at - 1];
     return before !== undefined && before.term > term
       ? [`the term falls from ${before.term} to ${term} at ${index}`]
@@ -105,14 +108,14 @@ export function logsEqual(
     ({ index, nodes: [a, b], what }) => `nodes ${a + 1} and ${b + 1} differ at ${index}: ${what}`,
   );
   return {
-    violations: [...differing, ...fallen],
+    violations: [...differing, ...termDecreases],
     unknown: [
-      ...unread.map(unreadText),
+      ...unread.map(describeUnreadLog),
       ...(firstGap === null ? [] : [`no node showed entry ${firstGap}`]),
     ],
   };
 }
 
-function unreadText({ node, unseen }: Evidence["unread"][number]): string {
+function describeUnreadLog({ node, unseen }: Evidence["unread"][number]): string {
   return `the log of node ${node + 1} could not be read to its end (${unseen})`;
 }

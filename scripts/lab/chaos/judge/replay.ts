@@ -11,7 +11,7 @@ export type Applied = {
 };
 
 export type Replay = {
-  /** The entry that carried out each operation, by the amount that it adds. */
+  /** The entry that applied each operation, by the amount that it adds. */
   readonly applied: ReadonlyMap<number, Applied>;
   /** The counter as of an index; `null` if the log has a gap before it. */
   valueAt(index: number): number | null;
@@ -26,7 +26,7 @@ export type Replay = {
 export function replay(entries: readonly LogEntry[]): Replay {
   const applied = new Map<number, Applied>();
   const values: number[] = [0];
-  const wrong: string[] = [];
+  const duplicates: string[] = [];
   let value = 0;
   let next = 1;
   for (const { index, term, count } of entries) {
@@ -36,7 +36,7 @@ export function replay(entries: readonly LogEntry[]): Replay {
       const by = count - value;
       const first = applied.get(by);
       if (first === undefined) applied.set(by, { index, term, by, value: count });
-      else wrong.push(`entry ${index} adds ${by} again: it was added at ${first.index}`);
+      else duplicates.push(`entry ${index} adds ${by} again: it was added at ${first.index}`);
       value = count;
     }
     values[index] = value;
@@ -47,6 +47,6 @@ export function replay(entries: readonly LogEntry[]): Replay {
     valueAt: (index) => values[index] ?? null,
     firstGap: next > lastIndex ? null : next,
     lastIndex,
-    wrong,
+    wrong: duplicates,
   };
 }

@@ -5,42 +5,42 @@
  */
 import type { StoreEvidence } from "../clients/storeClients.ts";
 import { type Findings, onlyViolations } from "./findings.ts";
-import { brokenLeases } from "./leases.ts";
-import { faultsIn } from "./storeHistory.ts";
+import { findLeaseViolations } from "./leases.ts";
+import { findStoreViolations } from "./storeHistory.ts";
 
-export function transactionsFit(store: StoreEvidence): Findings {
-  const { untold, observed, operations } = store;
-  if (untold === null) return onlyViolations(faultsIn(store));
+export function checkTransactions(store: StoreEvidence): Findings {
+  const { untold: watchGap, observed, operations } = store;
+  if (watchGap === null) return onlyViolations(findStoreViolations(store));
   const last = Math.max(0, ...observed.keys());
   const seen = operations.filter(({ output }) => (output?.revision ?? 0) <= last);
   const unseenCount = operations.length - seen.length;
   return {
-    violations: faultsIn({ ...store, operations: seen }),
+    violations: findStoreViolations({ ...store, operations: seen }),
     unknown:
       unseenCount === 0
         ? []
         : [
-            `${unseenCount} of the transactions, after revision ${last}, which no watch told: ${untold}`,
+            `${unseenCount} of the transactions, after revision ${last}, which no watch reported: ${watchGap}`,
           ],
   };
 }
 
-export function watchesTell({ wrong, untold }: StoreEvidence): Findings {
-  return { violations: wrong, unknown: untold === null ? [] : [untold] };
+export function checkWatches({ wrong, untold: watchGap }: StoreEvidence): Findings {
+  return { violations: wrong, unknown: watchGap === null ? [] : [watchGap] };
 }
 
-export function leasesKept(store: StoreEvidence): Findings {
-  const { leases, untold } = store;
-  const broken = brokenLeases(leases, store, Number.POSITIVE_INFINITY);
-  if (untold === null) return onlyViolations(broken);
+export function checkLeases(store: StoreEvidence): Findings {
+  const { leases, untold: watchGap } = store;
+  const broken = findLeaseViolations(leases, store, Number.POSITIVE_INFINITY);
+  if (watchGap === null) return onlyViolations(broken);
   // The other broken leases ended late, or never: the watches may have missed the end.
-  const ended = brokenLeases(leases, store, Number.NEGATIVE_INFINITY);
+  const ended = findLeaseViolations(leases, store, Number.NEGATIVE_INFINITY);
   const openCount = broken.length - ended.length;
   return {
     violations: ended,
     unknown:
       openCount === 0
         ? []
-        : [`the end of ${openCount} of the leases, which no watch told: ${untold}`],
+        : [`the end of ${openCount} of the leases, which no watch reported: ${watchGap}`],
   };
 }

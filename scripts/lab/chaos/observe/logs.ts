@@ -60,7 +60,7 @@ export function createLogs(nodes: readonly SubjectNode[]): Logs {
   const conflicts: LogConflict[] = [];
   const heads = new Map<number, number>();
 
-  function note(node: number, entry: LogEntry): void {
+  function record(node: number, entry: LogEntry): void {
     const before = known.get(entry.index);
     if (before === undefined) {
       known.set(entry.index, { entry, from: node });
@@ -73,9 +73,9 @@ export function createLogs(nodes: readonly SubjectNode[]): Logs {
 
   async function readOne(node: number, url: string, from: number): Promise<readonly UnreadLog[]> {
     for (let next = from; ; ) {
-      const page = await pageOf(url, next);
+      const page = await fetchPage(url, next);
       if ("unseen" in page) return [{ node, ...page }];
-      for (const each of page.entries) note(node, entryOf(each));
+      for (const each of page.entries) record(node, toLogEntry(each));
       const last = page.entries.at(-1)?.index ?? 0;
       heads.set(node, Math.max(last, heads.get(node) ?? 0));
       next = last + 1;
@@ -95,15 +95,17 @@ export function createLogs(nodes: readonly SubjectNode[]): Logs {
   };
 }
 
-async function pageOf(url: string, from: number): Promise<Page | Unseen> {
+async function fetchPage(url: string, from: number): Promise<Page | Unseen> {
   const path = `/log?from=${from}&limit=${pageLength}`;
   const options = { method: "GET", headers: {}, body: null, timeoutMs } as const;
   const reply = await call({ url: `${url}${path}`, ...options });
   if (reply.outcome !== "ok") return { unseen: reply.error };
-  return pageSchema.safeParse(reply.body).data ?? { unseen: "its answer is no part of a log" };
+  return (
+    pageSchema.safeParse(reply.body).data ?? { unseen: "its response is not a page of the log" }
+  );
 }
 
-function entryOf({ index, term, kind, hash, content }: Page["entries"][number]): LogEntry {
+function toLogEntry({ index, term, kind, hash, content }: Page["entries"][number]): LogEntry {
   const writes = contentSchema.safeParse(content).data?.writes ?? [];
   const value = writes.find(({ put }) => put === counterKey)?.value;
   return { index, term, kind, hash, count: value === undefined ? null : Number(value) };

@@ -1,7 +1,7 @@
 /**
  * Measures how long this process waited for a processor.
  *
- * If it waited most of the time, so did the nodes beside it. Then their being late proves nothing against them.
+ * If it waited most of the time, so did the nodes beside it. A delay is then not their fault.
  */
 import { readFileSync } from "node:fs";
 
@@ -19,14 +19,14 @@ export type ProcessorWatch = {
 
 /** Linux only (proc(5), /proc/pid/schedstat): time run, time waited, time slices. */
 const file = "/proc/self/schedstat";
-const everyMs = 1_000;
+const sampleIntervalMs = 1_000;
 
-/** @returns a watch without spans if the system does not tell */
+/** @returns a watch without spans if the system does not report it */
 export function watchProcessor(nowNs: () => number): ProcessorWatch {
   const spans: ProcessorSpan[] = [];
-  let last = { atNs: nowNs(), waitedNs: waitedSoFar() };
+  let last = { atNs: nowNs(), waitedNs: readWaitedNs() };
   const timer = setInterval(() => {
-    const now = { atNs: nowNs(), waitedNs: waitedSoFar() };
+    const now = { atNs: nowNs(), waitedNs: readWaitedNs() };
     if (now.waitedNs !== null && last.waitedNs !== null) {
       spans.push({
         fromNs: last.atNs,
@@ -35,11 +35,11 @@ export function watchProcessor(nowNs: () => number): ProcessorWatch {
       });
     }
     last = now;
-  }, everyMs);
+  }, sampleIntervalMs);
   return { spans, stop: () => clearInterval(timer) };
 }
 
-function waitedSoFar(): number | null {
+function readWaitedNs(): number | null {
   try {
     return Number(readFileSync(file, "utf8").split(" ")[1]);
   } catch {

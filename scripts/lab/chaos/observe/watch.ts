@@ -25,7 +25,7 @@ export type Watch = {
   stop(): Promise<void>;
 };
 
-const everyMs = 100;
+const pollIntervalMs = 100;
 const timeoutMs = 400;
 const statusSchema = z.object({
   role: z.string(),
@@ -38,7 +38,7 @@ export function watchNodes(nodes: readonly SubjectNode[], nowNs: () => number): 
   const latest = new Map<number, Sample>();
   const abort = new AbortController();
 
-  async function look(node: number, url: string): Promise<void> {
+  async function pollStatus(node: number, url: string): Promise<void> {
     const headers = {};
     const reply = await call({
       url: `${url}/status`,
@@ -56,14 +56,14 @@ export function watchNodes(nodes: readonly SubjectNode[], nowNs: () => number): 
     latest.set(node, sample);
   }
 
-  async function keepLooking(node: number, url: string): Promise<void> {
+  async function keepPolling(node: number, url: string): Promise<void> {
     while (!abort.signal.aborted) {
-      await look(node, url);
-      await delay(everyMs, undefined, { signal: abort.signal }).catch(() => undefined);
+      await pollStatus(node, url);
+      await delay(pollIntervalMs, undefined, { signal: abort.signal }).catch(() => undefined);
     }
   }
 
-  const watching = nodes.map(({ url }, node) => keepLooking(node, url));
+  const watching = nodes.map(({ url }, node) => keepPolling(node, url));
   return {
     samples,
     leader() {

@@ -1,20 +1,20 @@
-/** Checks whether the cluster is well: every node serves, and a write goes through. */
+/** Checks whether the cluster is healthy: every node serves, and a write goes through. */
 
 import { becomes } from "../../../lib/wait.ts";
 import { serves, whyNotServing } from "../../../local/node.ts";
 import type { SubjectNode } from "../../subject.ts";
 import type { Recorder } from "../history.ts";
 
-export type Wellness = {
-  /** Whether the cluster becomes well within that time. */
-  becomesWell(withinMs: number): Promise<boolean>;
-  /** Why it is not, in the nodes' words. */
+export type HealthCheck = {
+  /** Whether the cluster becomes healthy within that time. */
+  becomesHealthy(withinMs: number): Promise<boolean>;
+  /** Why it is unhealthy, as the nodes report it. */
   why(): Promise<string>;
 };
 
-export function watchWellness(nodes: readonly SubjectNode[], recorder: Recorder): Wellness {
+export function createHealthCheck(nodes: readonly SubjectNode[], recorder: Recorder): HealthCheck {
   return {
-    async becomesWell(withinMs) {
+    async becomesHealthy(withinMs) {
       const { writes } = recorder.counts();
       return becomes(async () => {
         if (recorder.counts().writes <= writes) return false;

@@ -2,9 +2,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { writeLines } from "../history.ts";
-import { describeTarget, type Planned } from "../schedule/schedule.ts";
-import { type Report, verdictOf } from "./summary.ts";
-import { perSecond, recoveriesOf, serviceOf } from "./tally.ts";
+import { describeTarget, type PlannedFault } from "../schedule/schedule.ts";
+import { decideVerdict, type Report } from "./summary.ts";
+import { countPerSecond, measureAvailability, measureRecoveries } from "./tally.ts";
 
 /** @returns what `report.json` holds */
 export function writeReport(folder: string, report: Report): object {
@@ -12,16 +12,16 @@ export function writeReport(folder: string, report: Report): object {
   const { operations, store, longReads, jobs, entries, strikes, deployment, ...rest } = evidence;
   const books = "unseen" in jobs.books ? null : jobs.books;
   const content = {
-    verdict: verdictOf(judgement),
+    verdict: decideVerdict(judgement),
     seed,
     nodes,
     lengthNs,
     ...judgement,
-    ...serviceOf(operations, lengthNs),
-    recoveries: recoveriesOf(operations, strikes),
+    ...measureAvailability(operations, lengthNs),
+    recoveries: measureRecoveries(operations, strikes),
     schedule: plainSchedule(report.schedule),
     strikes,
-    seconds: perSecond(operations, lengthNs),
+    seconds: countPerSecond(operations, lengthNs),
     samples,
     ...rest,
     notes,
@@ -44,7 +44,7 @@ export function writeReport(folder: string, report: Report): object {
   return content;
 }
 
-export function plainSchedule(schedule: readonly Planned[]): readonly object[] {
+export function plainSchedule(schedule: readonly PlannedFault[]): readonly object[] {
   return schedule.map(({ fault, ...planned }) => {
     return { ...planned, fault: fault.name, target: describeTarget(planned) };
   });

@@ -20,10 +20,10 @@ export function createProgressLine(output: Output): ProgressLine {
         perSecond = Math.round(((counts.writes - lastWrites) * 1_000) / (elapsedMs - lastMs));
         [lastWrites, lastMs] = [counts.writes, elapsedMs];
       }
-      if (output.isTTY === true) output.write(`\r\u001b[K${lineOf(progress, perSecond)}`);
+      if (output.isTTY === true) output.write(`\r\u001b[K${formatLine(progress, perSecond)}`);
       else if (fault !== null && fault.number > reportedCount) {
         reportedCount = fault.number;
-        output.write(`${lineOf(progress, perSecond)}\n`);
+        output.write(`${formatLine(progress, perSecond)}\n`);
       }
     },
     clear() {
@@ -32,11 +32,14 @@ export function createProgressLine(output: Output): ProgressLine {
   };
 }
 
-function lineOf({ elapsedMs, counts, leader, term, fault }: Progress, perSecond: number): string {
+function formatLine(
+  { elapsedMs, counts, leader, term, fault }: Progress,
+  perSecond: number,
+): string {
   const at = `[${(elapsedMs / 1_000).toFixed(0).padStart(4)} s]`;
   const done = `${counts.writes} writes (${perSecond}/s), ${counts.reads} reads, ${counts.errors} errors`;
-  const who = leader === null ? "no leader" : `node${leader + 1} leads term ${term}`;
+  const leadership = leader === null ? "no leader" : `node${leader + 1} leads term ${term}`;
   const now =
     fault === null ? "quiet" : `${fault.number}. ${fault.fault.name}, ${describeTarget(fault)}`;
-  return `${at} ${done} | ${who} | ${now}`;
+  return `${at} ${done} | ${leadership} | ${now}`;
 }

@@ -1,65 +1,65 @@
 /** Formats the results of a run for people. */
 import { columns } from "../../../lib/columns.ts";
 import type { SubjectNode } from "../../subject.ts";
-import { availabilityOf } from "../judge/deploymentHistory.ts";
+import { describeAvailability } from "../judge/deploymentHistory.ts";
 import type { Finding, Judgement } from "../judge/judge.ts";
 import type { Run } from "../run.ts";
-import { describeTarget, type Planned } from "../schedule/schedule.ts";
-import { perSecond, recoveriesOf, serviceOf } from "./tally.ts";
-import { inSeconds, recoveryTable, timelineOf } from "./terminal.ts";
+import { describeTarget, type PlannedFault } from "../schedule/schedule.ts";
+import { countPerSecond, measureAvailability, measureRecoveries } from "./tally.ts";
+import { drawTimeline, formatRecoveryTable, formatSeconds } from "./terminal.ts";
 
 export type Report = Run & {
   readonly judgement: Judgement;
   readonly seed: number;
   readonly nodes: readonly SubjectNode[];
-  readonly schedule: readonly Planned[];
+  readonly schedule: readonly PlannedFault[];
   /** The launcher's messages during the run. */
   readonly notes: readonly string[];
 };
 
-export function summaryOf(report: Report, width: number): string {
+export function formatSummary(report: Report, width: number): string {
   const { evidence, samples, lengthNs, judgement } = report;
   const { operations, strikes } = evidence;
-  const seconds = perSecond(operations, lengthNs);
+  const seconds = countPerSecond(operations, lengthNs);
   const skipped = strikes.filter((strike) => strike.skipped !== null);
   return [
     "",
-    timelineOf({ seconds, strikes, samples }, width),
+    drawTimeline({ seconds, strikes, samples }, width),
     "",
-    recoveryTable(recoveriesOf(operations, strikes)),
+    formatRecoveryTable(measureRecoveries(operations, strikes)),
     "",
-    serviceLine(report),
-    ...(evidence.deployment === null ? [] : [availabilityOf(evidence.deployment)]),
-    ...skipped.map(({ number, name, skipped: why }) => `not struck: ${number}. ${name}: ${why}`),
-    ...notReached(report),
+    formatAvailability(report),
+    ...(evidence.deployment === null ? [] : [describeAvailability(evidence.deployment)]),
+    ...skipped.map(({ number, name, skipped: why }) => `not injected: ${number}. ${name}: ${why}`),
+    ...describeUnreachedFaults(report),
     "",
     ...describeJudgement(judgement),
   ].join("\n");
 }
 
-function serviceLine({ evidence, lengthNs }: Report): string {
-  const service = serviceOf(evidence.operations, lengthNs);
+function formatAvailability({ evidence, lengthNs }: Report): string {
+  const service = measureAvailability(evidence.operations, lengthNs);
   const { writesAcknowledged, runSeconds, servedSeconds, longestSilenceMs } = service;
   const share = ((100 * servedSeconds) / Math.max(1, runSeconds)).toFixed(1);
   return (
     `${writesAcknowledged} writes acknowledged, in ${servedSeconds} of ${runSeconds} seconds ` +
-    `(${share} %); the longest silence was ${inSeconds(longestSilenceMs)} s`
+    `(${share} %); the longest silence was ${formatSeconds(longestSilenceMs)} s`
   );
 }
 
-function notReached({ schedule, evidence }: Report): readonly string[] {
+function describeUnreachedFaults({ schedule, evidence }: Report): readonly string[] {
   const missing = schedule.slice(evidence.strikes.length);
   if (missing.length === 0) return [];
   const names = missing.map(({ fault }) => fault.name).join(", ");
   return [`not reached in the time: ${names}`];
 }
 
-export function verdictOf({ findings, unknown }: Judgement): "passed" | "failed" | "unknown" {
+export function decideVerdict({ findings, unknown }: Judgement): "passed" | "failed" | "unknown" {
   if (findings.length > 0) return "failed";
   return unknown.length > 0 ? "unknown" : "passed";
 }
 
-/** Lists every check, then everything that speaks against them. */
+/** Lists every check, and then all violations and unknown results. */
 export function describeJudgement(judgement: Judgement): readonly string[] {
   const { checks, findings, unknown } = judgement;
   const isIn = (found: readonly Finding[], name: string) =>
@@ -70,21 +70,21 @@ export function describeJudgement(judgement: Judgement): readonly string[] {
   });
   const lines = (found: readonly Finding[]) =>
     found.map(({ check, text }) => `  ${check}: ${text}`);
-  const unknownTold = ["Not everything could be checked:", ...lines(unknown)];
+  const unknownLines = ["Not everything could be checked:", ...lines(unknown)];
   return [
     ...columns(rows),
     "",
     ...(findings.length > 0 ? ["FAILED:", ...lines(findings)] : []),
-    ...(unknown.length > 0 ? unknownTold : []),
+    ...(unknown.length > 0 ? unknownLines : []),
     ...(findings.length + unknown.length === 0 ? ["PASSED"] : []),
   ];
 }
 
-export function describeSchedule(schedule: readonly Planned[]): string {
+export function describeSchedule(schedule: readonly PlannedFault[]): string {
   const rows = schedule.map((planned) => [
     `${planned.number}.`,
-    `at ${inSeconds(planned.atMs)} s`,
-    `for ${inSeconds(planned.holdMs)} s`,
+    `at ${formatSeconds(planned.atMs)} s`,
+    `for ${formatSeconds(planned.holdMs)} s`,
     planned.fault.name,
     describeTarget(planned),
   ]);

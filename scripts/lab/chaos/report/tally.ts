@@ -1,6 +1,6 @@
 /** Figures of a run, second by second and fault by fault. */
 import { isWrite, type Operation } from "../history.ts";
-import type { Strike } from "../nemesis.ts";
+import type { FaultRecord } from "../nemesis.ts";
 
 export type Second = {
   /** Acknowledged in this second. */
@@ -14,7 +14,10 @@ export type Second = {
 const nsPerSecond = 1e9;
 
 /** @param lengthNs the run's length; the last second may be partial */
-export function perSecond(operations: readonly Operation[], lengthNs: number): readonly Second[] {
+export function countPerSecond(
+  operations: readonly Operation[],
+  lengthNs: number,
+): readonly Second[] {
   const none: Second = { writes: 0, reads: 0, failed: 0, unknown: 0 };
   const seconds = Array.from({ length: Math.ceil(lengthNs / nsPerSecond) }, () => ({ ...none }));
   for (const operation of operations) {
@@ -27,7 +30,7 @@ export function perSecond(operations: readonly Operation[], lengthNs: number): r
 }
 
 /** How well clients were served. */
-export type Service = {
+export type Availability = {
   readonly writesAcknowledged: number;
   readonly runSeconds: number;
   /** Seconds in which a write was acknowledged. */
@@ -36,8 +39,11 @@ export type Service = {
   readonly longestSilenceMs: number;
 };
 
-export function serviceOf(operations: readonly Operation[], lengthNs: number): Service {
-  const seconds = perSecond(operations, lengthNs);
+export function measureAvailability(
+  operations: readonly Operation[],
+  lengthNs: number,
+): Availability {
+  const seconds = countPerSecond(operations, lengthNs);
   const ends = operations
     .filter((operation) => operation.outcome === "ok" && isWrite(operation))
     .map(({ completedNs }) => completedNs)
@@ -52,31 +58,31 @@ export function serviceOf(operations: readonly Operation[], lengthNs: number): S
 
 export type Recovery = {
   readonly name: string;
-  /** Ms from the strike until a later write to an unaffected node was acknowledged. */
+  /** Ms from the injection until a later write to an unaffected node was acknowledged. */
   readonly fromStartMs: number | null;
   /** Ms from the beginning of the healing until a later write was acknowledged. */
   readonly fromHealMs: number | null;
-  /** The longest time without an acknowledged write, from the strike until all was well. */
+  /** The longest time without an acknowledged write, from the injection until the cluster was healthy. */
   readonly silentMs: number;
   /** Ms from the end of the healing until every node served. */
   readonly wellMs: number | null;
 };
 
-export function recoveriesOf(
+export function measureRecoveries(
   operations: readonly Operation[],
-  strikes: readonly Strike[],
+  strikes: readonly FaultRecord[],
 ): readonly Recovery[] {
   const writes = operations
     .filter((operation) => operation.outcome === "ok" && isWrite(operation))
     .sort((a, b) => a.completedNs - b.completedNs);
   return strikes
     .filter(({ skipped }) => skipped === null)
-    .map((strike) => recoveryOf(writes, strike));
+    .map((fault) => measureRecovery(writes, fault));
 }
 
 /** @param writes acknowledged ones, in the order in which they ended */
-function recoveryOf(writes: readonly Operation[], strike: Strike): Recovery {
-  const { name, startedNs, healNs, healedNs, wellNs, affected } = strike;
+function measureRecovery(writes: readonly Operation[], fault: FaultRecord): Recovery {
+  const { name, startedNs, healNs, healedNs, wellNs, affected } = fault;
   const firstAfter = (ns: number, elsewhere: boolean) =>
     writes.find(({ askedNs, node }) => askedNs >= ns && !(elsewhere && affected.includes(node)));
   const sinceMs = (ns: number, first: Operation | undefined) =>
@@ -106,7 +112,7 @@ export function longestGap(ascending: readonly number[]): number {
 export type Spread = { readonly min: number; readonly median: number; readonly max: number };
 
 /** `null` if there are no values. */
-export function spreadOf(values: readonly (number | null)[]): Spread | null {
+export function computeSpread(values: readonly (number | null)[]): Spread | null {
   const ascending = values.filter((value) => value !== null).sort((a, b) => a - b);
   const [min, max] = [ascending[0], ascending.at(-1)];
   if (min === undefined || max === undefined) return null;

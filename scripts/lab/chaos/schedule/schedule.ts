@@ -1,5 +1,5 @@
 /**
- * Draws which faults strike, when, which nodes and for how long: from a seed alone, before anything
+ * Draws which faults are injected, when, on which nodes and for how long: from a seed alone, before anything
  * runs.
  *
  * Invariant: one fault at a time, and the next one only after the members of the last have come
@@ -9,7 +9,7 @@
 import { type Random, randomOf } from "../../../lib/random.ts";
 import type { Fault, TargetKind } from "../faults/fault.ts";
 
-export type Planned = {
+export type PlannedFault = {
   readonly number: number;
   readonly fault: Fault;
   /** Time since the clients started. It becomes later if the cluster needs longer to recover. */
@@ -38,18 +38,18 @@ const recoveryMs = 700;
 /** Maximum share of a run for one fault: a longer one would leave no room for others. */
 const shareMax = 1 / 6;
 
-export function drawSchedule(options: ScheduleOptions): readonly Planned[] {
+export function drawSchedule(options: ScheduleOptions): readonly PlannedFault[] {
   const { seed, nodeCount, durationMs, each } = options;
   const possible = options.faults.filter(
     ({ nodesMin, holdMs: [min] }) =>
       nodesMin <= nodeCount && (each || min <= durationMs * shareMax),
   );
   const random = randomOf(seed);
-  const planned: Planned[] = [];
+  const planned: PlannedFault[] = [];
   let bag: Fault[] = [];
   let atMs = calmMs;
   while (each ? planned.length < possible.length : atMs < durationMs - calmMs) {
-    if (bag.length === 0) bag = shuffled(possible, random);
+    if (bag.length === 0) bag = shuffle(possible, random);
     const fault = bag.pop();
     if (fault === undefined) break;
     const next = drawOne(fault, { random, nodeCount, atMs, each, number: planned.length + 1 });
@@ -60,7 +60,7 @@ export function drawSchedule(options: ScheduleOptions): readonly Planned[] {
   return planned.filter((one) => each || one.atMs + one.holdMs < durationMs);
 }
 
-type Drawing = {
+type DrawOptions = {
   readonly random: Random;
   readonly nodeCount: number;
   readonly atMs: number;
@@ -68,7 +68,10 @@ type Drawing = {
   readonly number: number;
 };
 
-function drawOne(fault: Fault, { random, nodeCount, atMs, each, number }: Drawing): Planned {
+function drawOne(
+  fault: Fault,
+  { random, nodeCount, atMs, each, number }: DrawOptions,
+): PlannedFault {
   const [min, max] = fault.holdMs;
   const target = random.pick(fault.targets);
   const offset = target === "follower" ? random.integer(1, Math.max(1, nodeCount - 1)) : 0;
@@ -78,7 +81,7 @@ function drawOne(fault: Fault, { random, nodeCount, atMs, each, number }: Drawin
 }
 
 /** Fisher and Yates. */
-function shuffled<T>(from: readonly T[], random: Random): T[] {
+function shuffle<T>(from: readonly T[], random: Random): T[] {
   const list = [...from];
   for (let last = list.length - 1; last > 0; last -= 1) {
     const other = random.integer(0, last);
@@ -87,6 +90,9 @@ function shuffled<T>(from: readonly T[], random: Random): T[] {
   return list;
 }
 
-export function describeTarget({ target, offset }: Pick<Planned, "target" | "offset">): string {
+export function describeTarget({
+  target,
+  offset,
+}: Pick<PlannedFault, "target" | "offset">): string {
   return target === "follower" ? `follower ${offset}` : target;
 }

@@ -1,8 +1,7 @@
 /**
  * Decides when a machine that somebody else needs may work for the cluster: a pure function of its readings.
  *
- * One reading is enough to stop. To begin again takes a minute without any objection, by narrower limits, so that a
- * machine near one of them doesn't go back and forth.
+ * One reading is enough to stop. Resuming takes a minute without any objection, under tighter limits, so that a machine near a limit does not flap.
  */
 
 export type Policy = {
@@ -41,14 +40,14 @@ export const calmMs = 60_000;
 export const suspendMsMax = 300_000;
 
 /** The machine is free as soon as one reading gives no objection. */
-export function beginning(nowMs: number): State {
+export function initialState(nowMs: number): State {
   const objectedMs = nowMs - calmMs;
   return { isFree: false, why: "it has just begun", sinceMs: nowMs, objectedMs };
 }
 
-export function after(state: State, readings: Readings, policy: Policy, moment: Moment): State {
+export function nextState(state: State, readings: Readings, policy: Policy, moment: Moment): State {
   const { nowMs } = moment;
-  const why = objection(readings, state.isFree ? policy : narrower(policy), moment);
+  const why = findObjection(readings, state.isFree ? policy : tightenLimits(policy), moment);
   if (why !== null) {
     const sinceMs = state.isFree ? nowMs : state.sinceMs;
     return { isFree: false, why, sinceMs, objectedMs: nowMs };
@@ -58,12 +57,12 @@ export function after(state: State, readings: Readings, policy: Policy, moment: 
 }
 
 /** The action to take on the present jobs. */
-export function fateOfJobs(state: State, nowMs: number): "run" | "suspend" | "giveBack" {
+export function chooseJobAction(state: State, nowMs: number): "run" | "suspend" | "giveBack" {
   if (state.isFree) return "run";
   return nowMs - state.sinceMs < suspendMsMax ? "suspend" : "giveBack";
 }
 
-function narrower({ busyMax, batteryMin, celsiusMax, hours }: Policy): Policy {
+function tightenLimits({ busyMax, batteryMin, celsiusMax, hours }: Policy): Policy {
   return {
     // With a limit of 1, the owner's use doesn't matter.
     busyMax: busyMax === 1 ? 1 : busyMax * 0.8,
@@ -74,7 +73,7 @@ function narrower({ busyMax, batteryMin, celsiusMax, hours }: Policy): Policy {
 }
 
 /** @returns the objection to working now, for people; null: there is none */
-function objection(
+function findObjection(
   { busy, isOnMains, battery, celsius }: Readings,
   { busyMax, batteryMin, celsiusMax, hours }: Policy,
   { hour }: Moment,

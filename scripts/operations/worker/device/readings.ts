@@ -1,4 +1,4 @@
-/** Reads a machine's state. Nothing here fails: a value that the system doesn't tell is null. */
+/** Reads a machine's state. Nothing here fails: a value that the system does not report is null. */
 import { execFile } from "node:child_process";
 import { readdir, readFile } from "node:fs/promises";
 import { type CpuInfo, cpus } from "node:os";
@@ -18,8 +18,8 @@ export function createReadings(): (jobsCpu: number) => Promise<Readings> {
     const busy = busyBetween(before, now, Math.max(jobsCpuBefore, jobsCpu));
     [before, jobsCpuBefore] = [now, jobsCpu];
     const isMac = process.platform === "darwin";
-    const power = await (isMac ? powerByPmset() : powerIn("/sys/class/power_supply"));
-    return { busy, ...power, celsius: await celsiusIn("/sys/class/thermal") };
+    const power = await (isMac ? readPowerByPmset() : readPower("/sys/class/power_supply"));
+    return { busy, ...power, celsius: await readCelsius("/sys/class/thermal") };
   };
 }
 
@@ -31,14 +31,14 @@ export function busyBetween(
   now: readonly Times[],
   jobsCpu: number,
 ): number | null {
-  const [from, to] = [sumOf(before), sumOf(now)];
+  const [from, to] = [sumTimes(before), sumTimes(now)];
   const all = to.all - from.all;
   if (all <= 0) return null;
   const busy = 1 - (to.idle - from.idle) / all;
   return Math.max(0, busy - jobsCpu / now.length);
 }
 
-function sumOf(each: readonly Times[]): { readonly all: number; readonly idle: number } {
+function sumTimes(each: readonly Times[]): { readonly all: number; readonly idle: number } {
   const times = each.map((cpu) => cpu.times);
   const sum = (numbers: readonly number[]) => numbers.reduce((total, number) => total + number, 0);
   return {
@@ -48,10 +48,10 @@ function sumOf(each: readonly Times[]): { readonly all: number; readonly idle: n
 }
 
 /** @see Linux, Documentation/ABI/testing/sysfs-class-power */
-export async function powerIn(folder: string): Promise<Power> {
+export async function readPower(folder: string): Promise<Power> {
   const supplies = await Promise.all(
-    (await entriesOf(folder)).map(async (name) => {
-      const read = (file: string) => textOf(join(folder, name, file));
+    (await listFolder(folder)).map(async (name) => {
+      const read = (file: string) => readTrimmed(join(folder, name, file));
       const [type, scope, online] = [await read("type"), await read("scope"), await read("online")];
       return { type, scope, online, status: await read("status"), charge: await read("capacity") };
     }),
@@ -60,29 +60,29 @@ export async function powerIn(folder: string): Promise<Power> {
   const own = supplies.filter(({ scope }) => scope !== "Device");
   const batteries = own.filter(({ type }) => type === "Battery");
   const charges = batteries.flatMap(({ charge }) => (charge === null ? [] : [Number(charge)]));
-  const isFed = own.some(({ type, online }) => type !== "Battery" && online === "1");
+  const isPluggedIn = own.some(({ type, online }) => type !== "Battery" && online === "1");
   const isDrained = batteries.some(({ status }) => status === "Discharging");
   return {
-    isOnMains: isFed ? true : isDrained ? false : null,
+    isOnMains: isPluggedIn ? true : isDrained ? false : null,
     battery: charges.length === 0 ? null : Math.min(...charges),
   };
 }
 
 /** The temperature of the hottest part. */
-export async function celsiusIn(folder: string): Promise<number | null> {
-  const zones = (await entriesOf(folder)).filter((name) => name.startsWith("thermal_zone"));
-  const texts = await Promise.all(zones.map((zone) => textOf(join(folder, zone, "temp"))));
+export async function readCelsius(folder: string): Promise<number | null> {
+  const zones = (await listFolder(folder)).filter((name) => name.startsWith("thermal_zone"));
+  const texts = await Promise.all(zones.map((zone) => readTrimmed(join(folder, zone, "temp"))));
   const milli = texts.flatMap((text) => (text === null ? [] : [Number(text)]));
   return milli.length === 0 ? null : Math.max(...milli) / 1_000;
 }
 
-async function powerByPmset(): Promise<Power> {
+async function readPowerByPmset(): Promise<Power> {
   const pending = promisify(execFile)("pmset", ["-g", "batt"]);
-  return powerSaid(await pending.then(({ stdout }) => stdout).catch(() => ""));
+  return parsePmset(await pending.then(({ stdout }) => stdout).catch(() => ""));
 }
 
 /** Reads macOS's text: "Now drawing from 'AC Power'", and a line for each battery. */
-export function powerSaid(text: string): Power {
+export function parsePmset(text: string): Power {
   const [, source] = /drawing from '(\w+) Power'/.exec(text) ?? [];
   const [, charge] = /(\d+)%/.exec(text) ?? [];
   return {
@@ -91,9 +91,9 @@ export function powerSaid(text: string): Power {
   };
 }
 
-const entriesOf = (folder: string): Promise<readonly string[]> => readdir(folder).catch(() => []);
+const listFolder = (folder: string): Promise<readonly string[]> => readdir(folder).catch(() => []);
 
-async function textOf(file: string): Promise<string | null> {
+async function readTrimmed(file: string): Promise<string | null> {
   const text = await readFile(file, "utf8").catch(() => "");
   return text.trim() || null;
 }

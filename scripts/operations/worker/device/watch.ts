@@ -1,6 +1,6 @@
 /** Watches a machine that somebody else needs, and runs, suspends or gives back its jobs. */
 import type { Attempt } from "../attempt.ts";
-import { after, beginning, fateOfJobs, type Policy, type Readings } from "./policy.ts";
+import { chooseJobAction, initialState, nextState, type Policy, type Readings } from "./policy.ts";
 import { createReadings } from "./readings.ts";
 
 export type Device = {
@@ -9,44 +9,48 @@ export type Device = {
   end(): void;
 };
 
-export type Watching = {
+export type WatchDeviceOptions = {
   readonly policy: Policy;
-  readonly say: (sentence: string) => void;
+  readonly say: (message: string) => void;
   readonly attempts: () => Iterable<Pick<Attempt, "suspend" | "giveBack" | "cpu">>;
   readonly onChange: () => void;
 };
 
-const lookMs = 5_000;
+const pollIntervalMs = 5_000;
 
-export function watchDevice({ policy, say, attempts, onChange }: Watching): Device {
+export function watchDevice({ policy, say, attempts, onChange }: WatchDeviceOptions): Device {
   const read = createReadings();
-  let state = beginning(performance.now());
-  let hasLooked = false;
+  let state = initialState(performance.now());
+  let hasPolled = false;
 
-  async function look(): Promise<void> {
+  async function poll(): Promise<void> {
     const readings = await read([...attempts()].reduce((sum, each) => sum + each.cpu(), 0));
-    if (!hasLooked) tellMissing(readings, say);
+    if (!hasPolled) logMissingReadings(readings, say);
     const [before, nowMs] = [state, performance.now()];
-    state = after(before, readings, policy, { nowMs, hour: new Date().getHours() });
-    const fate = fateOfJobs(state, nowMs);
+    state = nextState(before, readings, policy, { nowMs, hour: new Date().getHours() });
+    const action = chooseJobAction(state, nowMs);
     for (const each of attempts()) {
-      if (fate === "giveBack") each.giveBack();
-      else each.suspend(fate === "suspend");
+      if (action === "giveBack") each.giveBack();
+      else each.suspend(action === "suspend");
     }
-    if (hasLooked && state.isFree === before.isFree) return;
-    hasLooked = true;
+    if (hasPolled && state.isFree === before.isFree) return;
+    hasPolled = true;
     say(state.isFree ? "this machine is free for jobs" : `jobs wait: ${state.why}`);
     onChange();
   }
 
-  const looking = setInterval(look, lookMs);
-  return { isFree: () => state.isFree, end: () => clearInterval(looking) };
+  const timer = setInterval(poll, pollIntervalMs);
+  return { isFree: () => state.isFree, end: () => clearInterval(timer) };
 }
 
-function tellMissing({ busy, isOnMains, celsius }: Readings, say: Watching["say"]): void {
+function logMissingReadings(
+  { busy, isOnMains, celsius }: Readings,
+  say: WatchDeviceOptions["say"],
+): void {
   const all = { "the processors' load": busy, power: isOnMains, temperature: celsius };
   const missing = Object.entries(all).flatMap(([name, reading]) =>
     reading === null ? [name] : [],
   );
-  if (missing.length > 0) say(`taken as fine, for it can't be read here: ${missing.join(", ")}`);
+  if (missing.length > 0)
+    say(`cannot be read on this machine, and assumed to be fine: ${missing.join(", ")}`);
 }

@@ -9,7 +9,7 @@ import type { Block } from "../../../../node/src/runtime/ports.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 import { type Enclave, openEnclave } from "../../../../node/src/tee/own/enclave.ts";
 import { createBootProver } from "../../../../node/src/tee/own/proveBoot.ts";
-import { certify } from "../../../../node/src/transport/certificate.ts";
+import { createSelfSignedCertificate } from "../../../../node/src/transport/certificate.ts";
 import { decodeFrame, encodeFrame, type Frame } from "../../../../node/src/transport/codec.ts";
 import { createFrameReader } from "../../../../node/src/transport/frame.ts";
 import {
@@ -155,5 +155,9 @@ export const helloOf = (of: Contract, proof: BootProof): Uint8Array =>
 /** An identity whose key is not Ed25519. */
 export function ecdsaIdentity(): BootIdentity {
   const keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  return { bootKey: bootKey("00"), certificate: certify(keys), privateKey: keys.privateKey };
+  return {
+    bootKey: bootKey("00"),
+    certificate: createSelfSignedCertificate(keys),
+    privateKey: keys.privateKey,
+  };
 }

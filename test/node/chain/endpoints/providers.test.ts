@@ -3,10 +3,10 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import type { ClusterChain } from "../../../../node/src/chain/chain.ts";
 import { eventsByTopic } from "../../../../node/src/services/events/abi.ts";
-import { look } from "../../../../node/src/services/events/follow.ts";
-import { headerOf } from "../../../../node/src/services/events/logs.ts";
+import { readSource } from "../../../../node/src/services/events/follow.ts";
+import { fetchHeader } from "../../../../node/src/services/events/logs.ts";
 import { membershipEvents } from "../../../../node/src/services/events/membership.ts";
-import { contractSignature } from "../../../../node/src/walletSignature.ts";
+import { verifyContractSignature } from "../../../../node/src/walletSignature.ts";
 import {
   lateLogs,
   overDailyLimit,
@@ -54,7 +54,7 @@ test("a wallet that is a contract has signed if a quorum of endpoints says so", 
   const signed = { address, hash: `0x${"11".repeat(32)}`, signature: "0xABCD" } as const;
   const signatureWith = async (code: string) => {
     await world.anvil.rpc("anvil_setCode", [address, code]);
-    return await contractSignature(signed, chain.callContract);
+    return await verifyContractSignature(signed, chain.callContract);
   };
   const result = "0x1626ba7e".padEnd(66, "0");
   proxies[0]?.tamper(async () => JSON.stringify({ jsonrpc: "2.0", id: 1, result }));
@@ -80,11 +80,11 @@ test("events that a range of blocks lacks for a moment are read by their block's
   for (const proxy of proxies) proxy.tamper(lateLogs(2));
   await announce(6);
   const block = Number((await lastTransaction(world, chain)).blockNumber);
-  const head = await headerOf(chain.call, block);
+  const head = await fetchHeader(chain.call, block);
   if (head === null) throw new Error(`the chain lacks block ${block}`);
   const range = { fromBlock: `0x${block.toString(16)}`, toBlock: "latest" };
   expect(await chain.call("eth_getLogs", [range])).toEqual([]);
-  const seen = await look(
+  const seen = await readSource(
     chain.call,
     { head, confirmations: 1 },
     {

@@ -10,7 +10,7 @@ import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
 import { type Boot, hash, term } from "../../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../../node/src/consensus/state/log.ts";
 import { membershipAfter, noMembership } from "../../../../node/src/consensus/state/membership.ts";
-import type { Remembered, Replica } from "../../../../node/src/consensus/state/replica.ts";
+import type { PersistedState, Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
 import {
@@ -57,7 +57,7 @@ const anchored = (index: number, logRoot = rootOver(log.slice(0, index))): Contr
 });
 
 /** A cold start in which `own` is on the leader's disk, and the others hold these entries. */
-function coldStart(view: ContractView, own: Partial<Remembered>, others: readonly Entry[]) {
+function coldStart(view: ContractView, own: Partial<PersistedState>, others: readonly Entry[]) {
   const leader = synced(restarted(a, own, view, [b, c])).replica;
   const promise = promiseOf(view, { status: "recovering", last: lastOf(others) });
   return takeAll(leader, [hear(b, promise), hear(c, promise)]);

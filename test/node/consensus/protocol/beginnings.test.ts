@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { emptyFrontier, extend } from "../../../../node/src/consensus/checkpoints/merkle.ts";
 import type { SnapshotChunk } from "../../../../node/src/consensus/message.ts";
-import { beginningOf } from "../../../../node/src/consensus/state/beginning.ts";
+import { hashBeginning } from "../../../../node/src/consensus/state/beginning.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { bootKey, hash, mandate, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import {
@@ -61,13 +61,13 @@ test("2.6 a beginning is named by the one before, its mandate, and its boots in 
   const since = Buffer.from("0000000000000102", "hex");
   const bytes = Buffer.concat([Buffer.from(genesis, "hex"), since, ...keys]);
   const name = createHash("sha256").update(bytes).digest("hex");
-  expect(beginningOf(parts, sha256)).toBe(name);
+  expect(hashBeginning(parts, sha256)).toBe(name);
   const others = [
     { ...parts, former: noHash },
     { ...parts, mandate: mandate(259) },
     { ...parts, roster: rosterOfBoots([a, b, c2]) },
   ];
-  for (const one of others) expect(beginningOf(one, sha256)).not.toBe(name);
+  for (const one of others) expect(hashBeginning(one, sha256)).not.toBe(name);
 });
 
 test("2.6 a log began with its last cold term-start, or else with its first", () => {

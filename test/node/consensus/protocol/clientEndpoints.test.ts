@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Effect } from "../../../../node/src/consensus/effect.ts";
 import type { Input } from "../../../../node/src/consensus/input.ts";
 import type { Boot, MemberId } from "../../../../node/src/consensus/state/ids.ts";
-import { isCalm } from "../../../../node/src/runtime/calls/leading.ts";
+import { isStable } from "../../../../node/src/runtime/calls/leading.ts";
 import { a, b, c } from "../boots.ts";
 import { ofKind, propose, voteOf } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
@@ -70,7 +70,7 @@ test("8.16 a minority sends nothing to the chain, and withdraws when the endpoin
     "no-confidence-signed",
   ]);
   expect([elected(effects), ofKind(effects, "cast-vote")]).toEqual([[], []]);
-  expect(isCalm(cluster.replica(b))).toBe(true);
+  expect(isStable(cluster.replica(b))).toBe(true);
 
   cluster.take(b, probed(null));
   expect(ofKind(run(cluster), "note")).toMatchObject([{ event: "no-confidence-withdrawn" }]);

@@ -10,7 +10,7 @@ import type { ContractView } from "../../../../node/src/consensus/state/contract
 import type { Boot, BootKey } from "../../../../node/src/consensus/state/ids.ts";
 import {
   boot,
-  type Remembered,
+  type PersistedState,
   type Replica,
   type Setup,
 } from "../../../../node/src/consensus/state/replica.ts";
@@ -46,15 +46,15 @@ export type Cluster = {
   holdDisk(of: Boot): void;
   releaseDisk(of: Boot): void;
   /** Ends the process, and returns what its disk kept. */
-  crash(one: Boot): Remembered;
-  start(one: Boot, remembered?: Remembered): void;
+  crash(one: Boot): PersistedState;
+  start(one: Boot, remembered?: PersistedState): void;
 };
 
 type Machine = {
   readonly self: Boot;
   replica: Replica;
   effects: Effect[];
-  disk: Remembered;
+  disk: PersistedState;
   held: boolean;
   /** Writes that are not durable yet, and the messages that wait for them. */
   readonly waiting: (Persist | Send)[];
@@ -200,7 +200,7 @@ function sync(world: World, machine: Machine): void {
   if (wrote) take(world, machine.self, durable(machine.disk));
 }
 
-function written(disk: Remembered, write: Write): Remembered {
+function written(disk: PersistedState, write: Write): PersistedState {
   switch (write.kind) {
     case "promise":
       return { ...disk, promised: write.promised };
@@ -252,7 +252,7 @@ function pass(world: World, ms: number): void {
   }
 }
 
-function start(world: World, one: Boot, remembered: Remembered): void {
+function start(world: World, one: Boot, remembered: PersistedState): void {
   const others = runningMachines(world);
   world.machines.set(one.bootKey, {
     self: one,
@@ -270,7 +270,7 @@ function start(world: World, one: Boot, remembered: Remembered): void {
   if (world.shown !== null) take(world, one, { kind: "view", view: world.shown });
 }
 
-function crash(world: World, one: Boot): Remembered {
+function crash(world: World, one: Boot): PersistedState {
   world.running.delete(one.bootKey);
   for (const { self } of runningMachines(world)) {
     take(world, self, { kind: "disconnected", boot: one });

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { findBlockingDisks } from "../../../../node/src/consensus/leadership/damagedDisks.ts";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
-import type { Remembered, Setup } from "../../../../node/src/consensus/state/replica.ts";
+import type { PersistedState, Setup } from "../../../../node/src/consensus/state/replica.ts";
 import { a, a2, a3, b, b2, c, c2 } from "../boots.ts";
 import { coldAfter, nothing, propose, rosterOfBoots, viewOf } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
@@ -11,7 +11,7 @@ import { govern, governUntilServing } from "./governed.ts";
 const view = viewOf(rosterOfBoots([a, b, c]), 1, a);
 const [idOfA, idOfB] = ["a".repeat(16), "b".repeat(16)];
 
-function damaged(disk: Remembered, id: string, isAccepted = false): Remembered {
+function damaged(disk: PersistedState, id: string, isAccepted = false): PersistedState {
   return { ...disk, entries: disk.entries.slice(0, 1), damage: { id, isAccepted } };
 }
 

@@ -1,10 +1,10 @@
 /** protocol.md, 12.4 to 12.6 and 12.8: who signs checkpoints, and what that proves. */
 import { expect, test } from "vitest";
 import {
+  createSubtreeLookup,
   emptyFrontier,
-  pathOf,
+  inclusionPath,
   rootOfPath,
-  subtreesOf,
 } from "../../../../node/src/consensus/checkpoints/merkle.ts";
 import type { Effect } from "../../../../node/src/consensus/effect.ts";
 import { nameOfLog, newestBeginning } from "../../../../node/src/consensus/state/beginning.ts";
@@ -150,10 +150,10 @@ test("12.8 the path of each entry up to the mark leads to the root that is signe
   const { said, entries } = logSaying(null);
   const size = said.index;
   const hashAt = (index: number) => entries[index - 1]?.hash ?? hash("00".repeat(32));
-  const subtreeAt = subtreesOf(emptyFrontier, hashAt, sha256Tree);
+  const subtreeAt = createSubtreeLookup(emptyFrontier, hashAt, sha256Tree);
   const signed = signings(step(follower, told(entries, 4)).effects)[0];
   for (let index = 1; index <= size; index += 1) {
-    const path = pathOf({ index, size }, subtreeAt, sha256Tree);
+    const path = inclusionPath({ index, size }, subtreeAt, sha256Tree);
     const provenBy = (entryHash: Hash, at = index) =>
       rootOfPath({ index: at, size, entryHash }, path, sha256Tree);
     expect(provenBy(hashAt(index))).toBe(signed?.logRoot);

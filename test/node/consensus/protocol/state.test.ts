@@ -8,7 +8,7 @@ import { emptyFrontier, extend } from "../../../../node/src/consensus/checkpoint
 import { type Body, makeEntry, readEntry } from "../../../../node/src/consensus/state/entry.ts";
 import { hash, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import { validBoot } from "../../../../node/src/consensus/state/membership.ts";
-import { boot, leadingOf } from "../../../../node/src/consensus/state/replica.ts";
+import { asLeader, boot } from "../../../../node/src/consensus/state/replica.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { a, b, c } from "../boots.ts";
 import {
@@ -62,7 +62,7 @@ test("3.1 word of a snapshot does not leave before it is durable", () => {
   cluster.take(a, { kind: "state-captured", index: 3, state: Uint8Array.of(7) });
   cluster.mend(c);
   cluster.holdDisk(c);
-  const heldBy = () => leadingOf(cluster.replica(a))?.progress.get(c.bootKey)?.matchIndex;
+  const heldBy = () => asLeader(cluster.replica(a))?.progress.get(c.bootKey)?.matchIndex;
   cluster.pass(100);
   expect(cluster.replica(c).snapshot?.at.index).toBe(3);
   expect(heldBy()).toBe(1);

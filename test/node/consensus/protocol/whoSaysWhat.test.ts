@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { hash } from "../../../../node/src/consensus/state/ids.ts";
-import { candidacyOf } from "../../../../node/src/consensus/state/replica.ts";
-import { type Member, rosterOf } from "../../../../node/src/consensus/state/roster.ts";
+import { asCandidate } from "../../../../node/src/consensus/state/replica.ts";
+import { createRoster, type Member } from "../../../../node/src/consensus/state/roster.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { a, b, c, d } from "../boots.ts";
 import {
@@ -34,7 +34,7 @@ const memberAt = (slot: number, { member: id, bootKey } = bootOf(slot)): Member 
 });
 
 test("2.1 the roster's hash covers slot, wallet and boot key of each member in slot order", () => {
-  const of = (...members: readonly Member[]) => rosterOf(members, sha256).hash;
+  const of = (...members: readonly Member[]) => createRoster(members, sha256).hash;
   const plain = of(memberAt(0), memberAt(1));
   expect(of(memberAt(1), memberAt(0))).toBe(plain);
   const { id, bootKey } = memberAt(2);
@@ -46,8 +46,8 @@ test("2.1 the roster's hash covers slot, wallet and boot key of each member in s
 
 test("2.1 whatever else is known of a member stays outside the roster and its hash", () => {
   const known = { ...memberAt(0), endpoint: "https://a.example" };
-  const roster = rosterOf([known], sha256);
-  expect(roster).toEqual(rosterOf([memberAt(0)], sha256));
+  const roster = createRoster([known], sha256);
+  expect(roster).toEqual(createRoster([memberAt(0)], sha256));
 });
 
 test("2.2 of four members, two promises are too few and three are enough", () => {
@@ -56,7 +56,7 @@ test("2.2 of four members, two promises are too few and three are enough", () =>
   cluster.show(view);
   cluster.deliver();
   expect(cluster.replica(a).leadership).toMatchObject({ stage: "gathering" });
-  expect(candidacyOf(cluster.replica(a))?.promises.size).toBe(1);
+  expect(asCandidate(cluster.replica(a))?.promises.size).toBe(1);
   cluster.mend(c);
   cluster.pass(100);
   expect(cluster.replica(a).leadership?.stage).toBe("active");

@@ -2,8 +2,8 @@
 import { generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
 import { Agent, request } from "node:https";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { answerTo, bodyOf } from "../../../../node/src/runtime/calls/answerTo.ts";
-import type { Service } from "../../../../node/src/runtime/service.ts";
+import { readResponseBody, waitForResponse } from "../../../../node/src/runtime/calls/answerTo.ts";
+import type { NodeApi } from "../../../../node/src/runtime/service.ts";
 import {
   certifyClient,
   certifyClientAuthority,
@@ -28,7 +28,7 @@ beforeAll(async () => {
 afterAll(() => speak(null));
 
 /** A node that believes every quote. */
-async function startStore(admit: Service["admit"] = async () => ({ user, publicKey })) {
+async function startStore(admit: NodeApi["admit"] = async () => ({ user, publicKey })) {
   const store = loneStore({ rootPassword: "" });
   const { ask } = client({ store }, "root");
   await ask("etcdserverpb.Auth/UserAdd", { name: user, options: { no_password: true } });
@@ -41,7 +41,9 @@ async function startStore(admit: Service["admit"] = async () => ({ user, publicK
     const where = { host, port: server.port, path, method: "POST", headers, agent };
     const asked = request({ ...where, ...identity, rejectUnauthorized: false });
     asked.end(JSON.stringify(body));
-    return JSON.parse((await bodyOf(await answerTo(asked), 65_536)).toString()) as Answer;
+    return JSON.parse(
+      (await readResponseBody(await waitForResponse(asked), 65_536)).toString(),
+    ) as Answer;
   }
   const prove = async () => post("/admission", { nonce: (await post("/admission", {})).nonce });
   return { ask, post, prove, clock };

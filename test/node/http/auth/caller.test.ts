@@ -1,13 +1,13 @@
 /** Callers that have not identified themselves learn how to do so, but not that somebody else has the permission. */
 import { expect, test } from "vitest";
-import { refusedTo } from "../../../../node/src/http/auth/caller.ts";
+import { createDenialHandler } from "../../../../node/src/http/auth/caller.ts";
 import { answerProblem } from "../../../../node/src/http/message/problem.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 
 const answerTo = (token: string | undefined, error: Error) => {
   try {
-    return refusedTo({ token, socket: null })(error);
+    return createDenialHandler({ token, socket: null })(error);
   } catch (refused) {
     const { status, headers, body } = answerProblem(refused);
     return { status, headers, ...(JSON.parse(body) as { code: string; detail: string }) };

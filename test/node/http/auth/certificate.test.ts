@@ -4,7 +4,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { Agent, request } from "node:https";
 import { connect as connectTls } from "node:tls";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { answerTo, bodyOf } from "../../../../node/src/runtime/calls/answerTo.ts";
+import { readResponseBody, waitForResponse } from "../../../../node/src/runtime/calls/answerTo.ts";
 import { certifyClientAuthority } from "../../../../node/src/transport/certificate.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { createAuthority, type Identity, type Wanted } from "../../../support/authority.ts";
@@ -42,7 +42,7 @@ async function startStore() {
       const options = { host, port, path, method: "POST", agent: false, ...identity };
       const asked = request({ ...options, headers, rejectUnauthorized: false });
       asked.end(JSON.stringify(body));
-      return (await bodyOf(await answerTo(asked), 65_536)).toString();
+      return (await readResponseBody(await waitForResponse(asked), 65_536)).toString();
     },
     async postOverHttp2(path: string, identity: Partial<Identity>) {
       const options = { ...identity, rejectUnauthorized: false };

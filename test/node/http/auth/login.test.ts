@@ -5,9 +5,9 @@ import { privateKeyToAccount } from "viem/accounts";
 import { createSiweMessage, parseSiweMessage } from "viem/siwe";
 import { expect, test, vi } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { loginMessage, type Place } from "../../../../node/src/http/auth/login.ts";
+import { formatLoginMessage, type LoginDomain } from "../../../../node/src/http/auth/login.ts";
 import type { AppOptions } from "../../../../node/src/http/routes/endpoint.ts";
-import type { Service } from "../../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../../node/src/runtime/service.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { client } from "../etcd/client.ts";
 import { fixture, leaderUrl, status } from "../fixture.ts";
@@ -15,7 +15,7 @@ import { fixture, leaderUrl, status } from "../fixture.ts";
 const account = privateKeyToAccount(`0x${"17".repeat(32)}`);
 const stranger = privateKeyToAccount(`0x${"18".repeat(32)}`);
 const own = account.address.toLowerCase();
-const place: Place = {
+const place: LoginDomain = {
   endpoint: leaderUrl,
   chainId: status.chain.id ?? 0,
   contract: status.chain.contract ?? "",
@@ -33,7 +33,7 @@ type Answer = {
 /** A node whose contract currently belongs to `owner()`. */
 function node(
   owner: () => string,
-  overrides: Partial<Service> = {},
+  overrides: Partial<NodeApi> = {},
   more: Partial<AppOptions> = {},
 ) {
   const contractRoles = (name: string) => (name === owner() ? ["root"] : []);
@@ -90,7 +90,7 @@ test("the text is one that wallets know", async () => {
   expect(createSiweMessage(again)).toBe(message);
 });
 
-test.each<[string, Partial<Place>]>([
+test.each<[string, Partial<LoginDomain>]>([
   ["site", { endpoint: "http://127.0.0.1:8082" }],
   ["scheme", { endpoint: leaderUrl.replace("http:", "https:") }],
   ["chain", { chainId: 1 }],
@@ -100,8 +100,8 @@ test.each<[string, Partial<Place>]>([
   const offered = parseSiweMessage(await messageFor(own));
   const issuedAt = offered.issuedAt?.toISOString() ?? "";
   const words = { address: own, nonce: offered.nonce ?? "", issuedAt };
-  const sign = async (at: Place) => {
-    const message = loginMessage(at, words);
+  const sign = async (at: LoginDomain) => {
+    const message = formatLoginMessage(at, words);
     return login({ message, signature: await account.signMessage({ message }) });
   };
   expect(await sign({ ...place, ...other })).toMatchObject({ status: 401 });

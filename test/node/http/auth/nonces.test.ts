@@ -4,23 +4,23 @@ import { createNonces } from "../../../../node/src/http/auth/nonces.ts";
 test("a nonce counts once, within its time, and where it was given", () => {
   let nowMs = 1_000;
   const nonces = createNonces(100, () => nowMs);
-  const [first, second, third] = [nonces.give(), nonces.give(), nonces.give()];
-  expect(nonces.take(first)).toBe(true);
-  expect(nonces.take(first)).toBe(false);
+  const [first, second, third] = [nonces.issue(), nonces.issue(), nonces.issue()];
+  expect(nonces.consume(first)).toBe(true);
+  expect(nonces.consume(first)).toBe(false);
   nowMs += 100;
-  expect(nonces.take(first)).toBe(false);
-  expect(nonces.take(second)).toBe(true);
+  expect(nonces.consume(first)).toBe(false);
+  expect(nonces.consume(second)).toBe(true);
   nowMs += 1;
-  expect(nonces.take(third)).toBe(false);
+  expect(nonces.consume(third)).toBe(false);
   // The used nonces are forgotten by now, but their time is over, so they are still refused.
-  expect(nonces.take(nonces.give())).toBe(true);
-  expect(nonces.take(second)).toBe(false);
-  expect(createNonces(100, () => nowMs).take(nonces.give())).toBe(false);
+  expect(nonces.consume(nonces.issue())).toBe(true);
+  expect(nonces.consume(second)).toBe(false);
+  expect(createNonces(100, () => nowMs).consume(nonces.issue())).toBe(false);
 });
 
 test("nobody makes up a nonce, nor a second form of one", () => {
   const nonces = createNonces(100);
-  const nonce = nonces.give();
+  const nonce = nonces.issue();
   const later = `${nonce.slice(0, 20)}ffffffffffff${nonce.slice(32)}`;
   for (const other of [
     later,
@@ -30,7 +30,7 @@ test("nobody makes up a nonce, nor a second form of one", () => {
     "",
     "0".repeat(64),
   ]) {
-    expect(nonces.take(other), other).toBe(false);
+    expect(nonces.consume(other), other).toBe(false);
   }
-  expect(nonces.take(nonce)).toBe(true);
+  expect(nonces.consume(nonce)).toBe(true);
 });

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
-import { createAnswerRoom } from "../../../../node/src/http/etcd/answerRoom.ts";
-import type { Taker } from "../../../../node/src/http/etcd/context.ts";
+import { createResponseBudget } from "../../../../node/src/http/etcd/answerRoom.ts";
+import type { ResponseConsumer } from "../../../../node/src/http/etcd/context.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { host, start } from "../wire.ts";
@@ -13,7 +13,7 @@ const { signal: never } = new AbortController();
 /** @param progress returns the client's progress each time that it is checked */
 function client(progress: () => number | null = () => null) {
   let over = (): void => undefined;
-  const taker: Taker & { isCut: boolean } = {
+  const taker: ResponseConsumer & { isCut: boolean } = {
     isCut: false,
     progress,
     cut() {
@@ -28,7 +28,7 @@ function client(progress: () => number | null = () => null) {
 }
 
 test("an answer waits until those before it have left room", async () => {
-  const room = createAnswerRoom(limits);
+  const room = createResponseBudget(limits);
   const [first, second, large, small] = [client(), client(), client(), client()];
   expect(room.enter(first.taker, 5, never)).toBeNull();
   expect(room.enter(second.taker, 5, never)).toBeNull();
@@ -46,11 +46,11 @@ test("an answer waits until those before it have left room", async () => {
 });
 
 test("one answer alone may be larger than all the room", () => {
-  expect(createAnswerRoom(limits).enter(client().taker, 100, never)).toBeNull();
+  expect(createResponseBudget(limits).enter(client().taker, 100, never)).toBeNull();
 });
 
 test("an answer that waits in vain, or behind too many, is refused with the reason", async () => {
-  const room = createAnswerRoom(limits);
+  const room = createResponseBudget(limits);
   const first = client();
   void room.enter(first.taker, 10, never);
   const [gone, staying] = [new AbortController(), client()];
@@ -64,7 +64,7 @@ test("an answer that waits in vain, or behind too many, is refused with the reas
 });
 
 test("where others wait, who takes nothing for a while is cut, and who takes some is not", async () => {
-  const room = createAnswerRoom({ ...limits, takeMs: 20 });
+  const room = createResponseBudget({ ...limits, takeMs: 20 });
   let taken = 0;
   const reading = client(() => {
     taken += 1;

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { canceled, countCall, countFromZero } from "../../../../node/src/http/etcd/callMetrics.ts";
+import {
+  canceled,
+  countCall,
+  initializeCallMetrics,
+} from "../../../../node/src/http/etcd/callMetrics.ts";
 import { createMetrics } from "../../../../node/src/telemetry/metrics.ts";
 
 const put = 'grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Put"';
@@ -21,7 +25,7 @@ test("a call counts when it begins, and once when it ends, as etcd's server does
 
 test("streams can be subtracted from one another before any has begun or ended", () => {
   const metrics = createMetrics();
-  countFromZero(metrics);
+  initializeCallMetrics(metrics);
   expect(metrics.render()).toContain(`\ngrpc_server_started_total{${watch}} 0\n`);
   expect(metrics.render()).toContain(`\ngrpc_server_handled_total{${watch},grpc_code="OK"} 0\n`);
 });

@@ -1,9 +1,9 @@
 /** Makes the calls of etcd's API as JSON clients do, on a store with one member. */
 import { calls } from "../../../../node/src/http/etcd/api.ts";
-import { failureOf } from "../../../../node/src/http/etcd/context.ts";
+import { toFailure } from "../../../../node/src/http/etcd/context.ts";
 import { fromJson, toJson } from "../../../../node/src/http/etcd/json.ts";
-import { begin, streams } from "../../../../node/src/http/etcd/streams.ts";
-import type { Service } from "../../../../node/src/runtime/service.ts";
+import { openStreamHandler, streams } from "../../../../node/src/http/etcd/streams.ts";
+import type { NodeApi } from "../../../../node/src/runtime/service.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { fixture } from "../fixture.ts";
@@ -17,7 +17,7 @@ type Asking = { readonly signal?: AbortSignal; readonly caller?: string | null }
  * @param by the caller, unless a call names one
  * @param token the token with which streams begin
  */
-export function client(overrides: Partial<Service> = {}, by: string | null = null, token = "") {
+export function client(overrides: Partial<NodeApi> = {}, by: string | null = null, token = "") {
   const { service, asked } = fixture({ store: loneStore(), ...overrides });
   const never = new AbortController().signal;
   return {
@@ -27,7 +27,7 @@ export function client(overrides: Partial<Service> = {}, by: string | null = nul
       if (method === undefined) throw new Error(`there is no ${path}`);
       const answer = await method
         .run({ service, signal, caller, address: "" }, fromJson(method.request, body))
-        .catch((error: unknown) => Promise.reject(new Error(failureOf(error).message)));
+        .catch((error: unknown) => Promise.reject(new Error(toFailure(error).message)));
       return toJson(method.response, answer) as Readonly<Record<string, unknown>>;
     },
     /** @param take returns whether the client keeps up */
@@ -36,7 +36,7 @@ export function client(overrides: Partial<Service> = {}, by: string | null = nul
       if (streaming === undefined) throw new Error(`there is no ${path}`);
       const { request, response } = streaming;
       return new Promise<void>((resolve, reject) => {
-        const conversation = begin(
+        const conversation = openStreamHandler(
           streaming,
           { service, signal, caller: by, token, address: "" },
           {

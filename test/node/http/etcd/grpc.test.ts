@@ -3,17 +3,17 @@ import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
 import { healthRequest, healthResponse } from "../../../../node/src/http/etcd/health.ts";
-import { framed } from "../../../../node/src/http/etcd/messages.ts";
-import type { Service } from "../../../../node/src/runtime/service.ts";
+import { frameMessage } from "../../../../node/src/http/etcd/messages.ts";
+import type { NodeApi } from "../../../../node/src/runtime/service.ts";
 import { create, type Message } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { converse } from "../../../fuzz/http/client.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { host, start } from "../wire.ts";
 
-async function open(overrides: Partial<Service> = {}) {
+async function open(overrides: Partial<NodeApi> = {}) {
   const { server } = await start({ store: loneStore(), ...overrides });
   const url = `http://${host}:${server.port}`;
   const session = connect(url, { maxSessionMemory: 1_000 });
@@ -27,7 +27,7 @@ function begin(session: ClientHttp2Session, path: string) {
 }
 
 const messageOf = <Value>(of: Message<Value>, value: Partial<Value>) =>
-  framed(encode(of, create(of, value)));
+  frameMessage(encode(of, create(of, value)));
 
 /** @returns the answer's message, and its status */
 async function call(session: ClientHttp2Session, path: string, message: Buffer) {
@@ -44,7 +44,7 @@ async function call(session: ClientHttp2Session, path: string, message: Buffer) 
 }
 
 const put = (key: string, value: string) =>
-  messageOf(schema.putRequest, { key: bytesOf(key), value: bytesOf(value) });
+  messageOf(schema.putRequest, { key: toBytes(key), value: toBytes(value) });
 
 test("an answer of more than 20 MiB comes whole, by gRPC and as JSON", async () => {
   const { session, url } = await open();
@@ -54,8 +54,8 @@ test("an answer of more than 20 MiB comes whole, by gRPC and as JSON", async () 
   const shown = keys.slice(0, -1);
 
   const all = messageOf(schema.rangeRequest, {
-    key: bytesOf("k"),
-    range_end: bytesOf("l"),
+    key: toBytes("k"),
+    range_end: toBytes("l"),
     limit: 21,
   });
   const { status, message } = await call(session, "etcdserverpb.KV/Range", all);
@@ -83,7 +83,7 @@ test("an answer of more than 20 MiB comes whole, by gRPC and as JSON", async () 
 test("a large revision reaches a watch whole, before what follows it, by gRPC and as JSON", async () => {
   const { session, url } = await open();
   const value = "v".repeat(1_000_000);
-  const range = { key: bytesOf("k"), range_end: bytesOf("l") };
+  const range = { key: toBytes("k"), range_end: toBytes("l") };
   for (const key of ["k1", "k2", "k3", "k4"])
     await call(session, "etcdserverpb.KV/Put", put(key, value));
   await call(session, "etcdserverpb.KV/DeleteRange", messageOf(schema.deleteRangeRequest, range));
@@ -138,12 +138,12 @@ test("a client may send a long message at once, when its length is known", async
 
 test("a connection with 1,100 watches serves a read, and lasts when they are cancelled", async () => {
   const { session } = await open();
-  const create_request = create(schema.watchCreateRequest, { key: bytesOf("k") });
+  const create_request = create(schema.watchCreateRequest, { key: toBytes("k") });
   const watches = Array.from({ length: 1_100 }, () => begin(session, "etcdserverpb.Watch/Watch"));
   for (const watch of watches) watch.write(messageOf(schema.watchRequest, { create_request }));
   await Promise.all(watches.map((watch) => once(watch, "data")));
   const read = () =>
-    call(session, "etcdserverpb.KV/Range", messageOf(schema.rangeRequest, { key: bytesOf("k") }));
+    call(session, "etcdserverpb.KV/Range", messageOf(schema.rangeRequest, { key: toBytes("k") }));
   expect((await read()).status).toBe("0");
   for (const watch of watches) watch.close(8);
   await Promise.all(watches.map((watch) => once(watch.resume(), "close")));

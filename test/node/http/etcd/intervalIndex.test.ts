@@ -6,11 +6,11 @@ import {
   itemsAt,
   removeItem,
 } from "../../../../node/src/http/etcd/intervalIndex.ts";
-import { bytesOf, type Interval, isWithin, only } from "../../../../node/src/store/bytes.ts";
+import { type Interval, isWithin, singleKey, toBytes } from "../../../../node/src/store/bytes.ts";
 
-const keys = ["", "a", "a\0", "ab", "b", "c", "d", "e", "\xff"].map(bytesOf);
+const keys = ["", "a", "a\0", "ab", "b", "c", "d", "e", "\xff"].map(toBytes);
 const key = fc.constantFrom(...keys);
-const interval = fc.oneof(key.map(only), fc.record({ from: key, to: fc.option(key) }));
+const interval = fc.oneof(key.map(singleKey), fc.record({ from: key, to: fc.option(key) }));
 
 test("the index finds exactly the items whose interval contains a key, as items come and go", () => {
   const intervals = fc.array(interval, { minLength: 30, maxLength: 30 });
@@ -20,7 +20,7 @@ test("the index finds exactly the items whose interval contains a key, as items 
       const index = emptyIndex<number>();
       const filed = new Map<number, Interval>();
       for (const item of toggled) {
-        const own = all[item] ?? only(bytesOf(""));
+        const own = all[item] ?? singleKey(toBytes(""));
         if (filed.delete(item)) removeItem(index, own, item);
         else {
           addItem(index, own, item);
@@ -41,7 +41,7 @@ test("the index finds exactly the items whose interval contains a key, as items 
 test("intervals that are added in order keep the tree shallow", () => {
   const index = emptyIndex<number>();
   for (let item = 10_000; item < 12_000; item += 1) {
-    addItem(index, { from: bytesOf(`${item}/`), to: bytesOf(`${item}0`) }, item);
+    addItem(index, { from: toBytes(`${item}/`), to: toBytes(`${item}0`) }, item);
   }
   const depthOf = (node: typeof index.root): number =>
     node === null ? 0 : 1 + Math.max(depthOf(node.left), depthOf(node.right));

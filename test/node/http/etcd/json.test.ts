@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { jsonPieces, toJson } from "../../../../node/src/http/etcd/json.ts";
 import { create, type Message } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 
 const header = create(schema.header, { revision: 7 });
 const kvs = Array.from({ length: 9 }, (_, at) =>
-  create(schema.keyValue, { key: bytesOf(`k${at}`), value: bytesOf("\xff"), version: at }),
+  create(schema.keyValue, { key: toBytes(`k${at}`), value: toBytes("\xff"), version: at }),
 );
 const range = create(schema.rangeResponse, { header, kvs, count: 9 });
 const responses = [

@@ -1,7 +1,7 @@
 import { IncomingMessage, ServerResponse } from "node:http";
 import { Socket } from "node:net";
 import { expect, test, vi } from "vitest";
-import { answerInPieces, takerOf } from "../../../../node/src/http/etcd/jsonReply.ts";
+import { createJsonConsumer, sendJsonInPieces } from "../../../../node/src/http/etcd/jsonReply.ts";
 import { message, text } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { patienceMs } from "../../../support/patience.ts";
 
@@ -13,8 +13,8 @@ test(
       response.destroy().emit("close");
       return false;
     });
-    const receiver = { response, taker: takerOf(response) };
-    await answerInPieces(receiver, message({ value: text(1) }), { value: "x".repeat(3_000_000) });
+    const receiver = { response, taker: createJsonConsumer(response) };
+    await sendJsonInPieces(receiver, message({ value: text(1) }), { value: "x".repeat(3_000_000) });
     expect(write).toHaveBeenCalledOnce();
   },
   patienceMs,

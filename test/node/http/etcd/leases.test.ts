@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { leaseIdOf } from "../../../../node/src/stateMachine/etcd/keyValues.ts";
+import { decodeLeaseId } from "../../../../node/src/stateMachine/etcd/keyValues.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { base64, client } from "./client.ts";
 
@@ -24,7 +24,7 @@ test("the leader lists the lease first that ends first; others the shortest, and
   ]);
   const leading = await listed({
     ...loneStore(),
-    leaseEndMs: (lease) => ends.get(leaseIdOf(lease)) ?? null,
+    leaseEndMs: (lease) => ends.get(decodeLeaseId(lease)) ?? null,
   });
   expect(leading).toEqual([{ ID: "2" }, { ID: "3" }, { ID: "1" }]);
   expect(await listed(loneStore())).toEqual([{ ID: "1" }, { ID: "3" }, { ID: "2" }]);

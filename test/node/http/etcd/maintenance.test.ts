@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { memberId } from "../../../../node/src/consensus/state/ids.ts";
-import { idOf } from "../../../../node/src/runtime/report/etcdId.ts";
+import { toEtcdId } from "../../../../node/src/runtime/report/etcdId.ts";
 import type { MemberStatus } from "../../../../node/src/runtime/service.ts";
 import { decodeStore } from "../../../../node/src/store/snapshot.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
@@ -133,7 +133,7 @@ test("leadership moves to a member that is fit, when its leader is asked", async
     ] as MemberStatus[];
   const now = () => ({ ...status, leader: { ...status.leader, wallet: leader } }) as typeof status;
   const move = ({ ask }: Client, to = second) =>
-    ask("etcdserverpb.Maintenance/MoveLeader", { targetID: String(idOf(to ?? "0x0")) });
+    ask("etcdserverpb.Maintenance/MoveLeader", { targetID: String(toEtcdId(to ?? "0x0")) });
   const leading = client({
     members,
     status: now,

@@ -1,18 +1,18 @@
 /** Messages in pieces, from clients that complete them and from others. */
 import { expect, test } from "vitest";
-import { failureOf } from "../../../../node/src/http/etcd/context.ts";
-import { createMessageReader, framed } from "../../../../node/src/http/etcd/messages.ts";
+import { toFailure } from "../../../../node/src/http/etcd/context.ts";
+import { createMessageReader, frameMessage } from "../../../../node/src/http/etcd/messages.ts";
 import { createSendBacklog } from "../../../../node/src/http/etcd/sendBacklog.ts";
 import { close, newStream } from "../../../../node/src/http/http2/stream.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { putRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { wireFrom } from "../http2/wireFrom.ts";
 
 const kibibyte = 1_024;
-const message = framed(
-  encode(putRequest, create(putRequest, { value: bytesOf("x".repeat(10 * kibibyte)) })),
+const message = frameMessage(
+  encode(putRequest, create(putRequest, { value: toBytes("x".repeat(10 * kibibyte)) })),
 );
 const [half, rest] = [message.subarray(0, 8 * kibibyte), message.subarray(8 * kibibyte)];
 
@@ -24,7 +24,7 @@ function door(bytesMax: number) {
     const stream = newStream(1, wireFrom(address));
     const reader = {
       message: () => void heard.push("whole"),
-      fail: (error: unknown) => void heard.push(failureOf(error).message),
+      fail: (error: unknown) => void heard.push(toFailure(error).message),
     };
     const say = createMessageReader(stream, reader, untaken);
     return { heard, say, leave: () => close(stream) };

@@ -1,16 +1,20 @@
 /** Puts as they arrive over gRPC. Only the leader reads them. */
 import { expect, test } from "vitest";
-import { type Call, failureOf, headerOf } from "../../../../node/src/http/etcd/context.ts";
+import {
+  type Call,
+  createResponseHeader,
+  toFailure,
+} from "../../../../node/src/http/etcd/context.ts";
 import { put } from "../../../../node/src/http/etcd/put.ts";
 import { codes } from "../../../../node/src/stateMachine/etcd/errors.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { putRequest, putResponse } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";
 
-const key = bytesOf("key");
+const key = toBytes("key");
 
 function relaying() {
   const { service } = fixture({ store: loneStore() });
@@ -21,23 +25,23 @@ function relaying() {
 
 test("the answer has the revision of the leader and the rest of the header from this member", async () => {
   const { call, relay } = relaying();
-  await relay(encode(putRequest, create(putRequest, { key, value: bytesOf("first") })));
-  const again = create(putRequest, { key, value: bytesOf("second"), prev_kv: true });
+  await relay(encode(putRequest, create(putRequest, { key, value: toBytes("first") })));
+  const again = create(putRequest, { key, value: toBytes("second"), prev_kv: true });
   const answer = decode(putResponse, (await relay(encode(putRequest, again))) ?? new Uint8Array());
-  expect(answer.header).toEqual(headerOf(call, 3));
+  expect(answer.header).toEqual(createResponseHeader(call, 3));
   expect(answer.prev_kv).toMatchObject({ key, value: "first", mod_revision: 2 });
 });
 
 test("what the leader refuses or cannot read has etcd's code for it", async () => {
   const { relay } = relaying();
-  const refused = (request: Uint8Array) => relay(request).catch(failureOf);
+  const refused = (request: Uint8Array) => relay(request).catch(toFailure);
   const unreadable = Uint8Array.of(10, 100, 1);
   expect(await refused(unreadable)).toMatchObject({ code: codes.invalidArgument });
   expect(await refused(new Uint8Array())).toEqual({
     code: codes.invalidArgument,
     message: "etcdserver: key is not provided",
   });
-  const large = create(putRequest, { key, value: bytesOf("x".repeat(2 ** 21)) });
+  const large = create(putRequest, { key, value: toBytes("x".repeat(2 ** 21)) });
   expect(await refused(encode(putRequest, large))).toMatchObject({
     message: "etcdserver: request is too large",
   });

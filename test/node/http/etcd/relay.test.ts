@@ -5,13 +5,13 @@ import { methods } from "../../../../node/src/http/etcd/methods.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";
 
 const txn = methods["etcdserverpb.KV/Txn"];
-const key = bytesOf("key");
-const request_put = create(schema.putRequest, { key, value: bytesOf("v".repeat(200)) });
+const key = toBytes("key");
+const request_put = create(schema.putRequest, { key, value: toBytes("v".repeat(200)) });
 const put = create(schema.requestOp, { request_put });
 const get = create(schema.requestOp, { request_range: create(schema.rangeRequest, { key }) });
 const exists = create(schema.compare, { result: "GREATER", target: "VERSION", key, version: 0 });

@@ -2,11 +2,11 @@
 import { once } from "node:events";
 import { connect, type IncomingHttpHeaders } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
-import { framed } from "../../../../node/src/http/etcd/messages.ts";
+import { frameMessage } from "../../../../node/src/http/etcd/messages.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { host, start } from "../wire.ts";
 
 const message = "etcdserver: no leader";
@@ -14,7 +14,7 @@ const grpcFailure = { "grpc-status": "14", "grpc-message": message };
 const streamFailure = {
   error: { grpc_code: 14, http_code: 503, message, http_status: "Service Unavailable" },
 };
-const key = bytesOf("k");
+const key = toBytes("k");
 const create_request = create(schema.watchCreateRequest, { key });
 const watch = encode(schema.watchRequest, create(schema.watchRequest, { create_request }));
 const range = encode(schema.rangeRequest, create(schema.rangeRequest, { key }));
@@ -37,7 +37,7 @@ async function startMember() {
         });
       });
       stream.on("error", () => undefined).resume();
-      return { stream: stream.end(framed(request)), status };
+      return { stream: stream.end(frameMessage(request)), status };
     },
     post(path: string, body: object, hasleader = "true") {
       const headers = { "Grpc-Metadata-hasleader": hasleader };

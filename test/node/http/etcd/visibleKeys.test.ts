@@ -1,8 +1,8 @@
 /** The cluster's own keys as clients meet them: only when they name them. */
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { visibleIn } from "../../../../node/src/stateMachine/etcd/visibleKeys.ts";
-import { after, bytesOf, isWithin } from "../../../../node/src/store/bytes.ts";
+import { visibleIntervals } from "../../../../node/src/stateMachine/etcd/visibleKeys.ts";
+import { isWithin, keyAfter, toBytes } from "../../../../node/src/store/bytes.ts";
 import { base64, client, patience } from "./client.ts";
 
 const own = ["dstack-cluster/counter", "dstack-cluster/flags/flags/a"];
@@ -87,15 +87,15 @@ test("no client's key is hidden, and no later page shows the cluster's keys if t
       fc.constantFrom("", "d", "dstack-cluster", "e"),
       fc.string({ unit: fc.constantFrom("\0", ".", "/", "0", "a"), maxLength: 2 }),
     )
-    .map((parts) => bytesOf(parts.join("")));
+    .map((parts) => toBytes(parts.join("")));
   fc.assert(
     fc.property(key, fc.option(key), key, key, (from, to, last, probe) => {
       const shows = (start: typeof from, each: typeof from) =>
-        visibleIn({ from: start, to }).some((part) => isWithin(each, part));
+        visibleIntervals({ from: start, to }).some((part) => isWithin(each, part));
       if (!probe.startsWith("dstack-cluster/")) {
         expect(shows(from, probe)).toBe(isWithin(probe, { from, to }));
       }
-      if (shows(from, last) && shows(after(last), probe)) expect(shows(from, probe)).toBe(true);
+      if (shows(from, last) && shows(keyAfter(last), probe)) expect(shows(from, probe)).toBe(true);
     }),
     { seed: 1, numRuns: 5_000 },
   );

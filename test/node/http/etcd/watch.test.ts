@@ -1,13 +1,13 @@
 import { expect, onTestFinished, test } from "vitest";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { watch } from "../../../../node/src/http/etcd/watch.ts";
-import { eventsFor } from "../../../../node/src/http/etcd/watchEvents.ts";
+import { collectEvents } from "../../../../node/src/http/etcd/watchEvents.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { watchCreateRequest, watchRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
-import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
+import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { deleteKeys, put } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
-import { emptyStore, momentOf, tidy } from "../../../../node/src/store/store.ts";
+import { collectCompacted, currentMoment, emptyStore } from "../../../../node/src/store/store.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";
 import { base64, client, patience } from "./client.ts";
@@ -63,14 +63,14 @@ const watchPath = "etcdserverpb.Watch/Watch";
 /** Puts 2,000 keys in one machine's store, and deletes them in one revision. */
 function deletedAtOnce() {
   const store = emptyStore();
-  const key = (at: number) => bytesOf(`k${String(at).padStart(4, "0")}`);
+  const key = (at: number) => toBytes(`k${String(at).padStart(4, "0")}`);
   for (let at = 0; at < 2_000; at += 1) {
     put(store.data, { key: key(at), value: noBytes, lease: noBytes, salt: noBytes }, 2);
   }
   deleteKeys(store.data, { from: key(0), to: null }, 3);
-  const options = create(watchCreateRequest, { key: key(0), range_end: bytesOf("\0") });
+  const options = create(watchCreateRequest, { key: key(0), range_end: toBytes("\0") });
   const resumed = { options, intervals: [{ from: key(0), to: null }], seen: 2 };
-  return { store, steps: eventsFor(resumed, { data: store.data, revision: 3 }) };
+  return { store, steps: collectEvents(resumed, { data: store.data, revision: 3 }) };
 }
 
 test("the events of a large revision are collected in steps, and come together", () => {
@@ -84,7 +84,7 @@ test("a revision that is compacted between two steps is not told in part", () =>
   steps.next();
   store.compacted = 4;
   // Each call forgets a thousand changes: the puts, and half of the deletions.
-  for (const _ of [1, 2, 3]) tidy(store, momentOf(store));
+  for (const _ of [1, 2, 3]) collectCompacted(store, currentMoment(store));
   expect(finish(steps)).toBeNull();
 });
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { createAnswerRoom } from "../../../../node/src/http/etcd/answerRoom.ts";
+import { createResponseBudget } from "../../../../node/src/http/etcd/answerRoom.ts";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { createOutbox } from "../../../../node/src/http/etcd/outbox.ts";
 import { watch } from "../../../../node/src/http/etcd/watch.ts";
@@ -16,7 +16,7 @@ async function open(takeMs: number) {
   const store = loneStore();
   const { service } = fixture({ store });
   const { ask } = client({ store });
-  const room = createAnswerRoom({ bytesMax: 1, waitingMax: 10, takeMs });
+  const room = createResponseBudget({ bytesMax: 1, waitingMax: 10, takeMs });
   for (let from = 0; from < keyCount; from += 100) {
     const keys = Array.from({ length: 100 }, (_, at) => base64(`k${from + at}`));
     await ask("etcdserverpb.KV/Txn", { success: keys.map((key) => ({ request_put: { key } })) });
@@ -43,7 +43,7 @@ async function open(takeMs: number) {
           return taken.promise;
         },
         progress: () => (state.eventCounts.length === 0 ? null : 0),
-        cut() {
+        disconnect() {
           state.isCut = true;
           leave();
         },

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { createCallsUnderWay } from "../../../../node/src/http/http2/callsUnderWay.ts";
+import { createOpenCalls } from "../../../../node/src/http/http2/callsUnderWay.ts";
 import { close, newStream } from "../../../../node/src/http/http2/stream.ts";
 import { wireFrom } from "./wireFrom.ts";
 
 test("one call too many ends the oldest of the address that has most", () => {
-  const underWay = createCallsUnderWay(4);
+  const underWay = createOpenCalls(4);
   const begin = (address: string) => {
     const stream = newStream(1, wireFrom(address));
     stream.onClose = underWay.delete;

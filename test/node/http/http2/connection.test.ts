@@ -174,7 +174,7 @@ test("who leaves takes no further call, and ends with the last one", async () =>
   const asked = ask(session, head);
   await expect.poll(() => streams).toHaveLength(1);
   const farewell = once(session, "goaway");
-  connections[0]?.leave();
+  connections[0]?.closeGracefully();
   expect((await farewell)[0]).toBe(codes.none);
   for (const stream of streams) echo(stream);
   expect((await asked).status).toBe("0");

@@ -3,19 +3,19 @@ import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { guardService } from "../../../../node/src/http/load/guard.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
-import type { Placed, Service } from "../../../../node/src/runtime/service.ts";
+import type { CommandResult, NodeApi } from "../../../../node/src/runtime/service.ts";
 import { commandBytesMax } from "../../../../node/src/stateMachine/limits.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 
 /** Every wait is too long, and every call is an interval of its own. So each call that counts narrows the window. */
 const limits = { callsMin: 1, callsFirst: 10, callsMax: 10, targetMs: -1, intervalMs: 0 };
 const request = { service: "any", command: "", idempotencyKey: null, caller: null };
 
 async function allowedAfter(fault: CallFault): Promise<number> {
-  const fails: Partial<Service> = {
+  const fails: Partial<NodeApi> = {
     command: () => Promise.reject(new CallError(fault, "as the test says")),
   };
-  const { service, writes } = guardService(fails as Service, limits);
+  const { service, writes } = guardService(fails as NodeApi, limits);
   await expect(service.command(request, true)).rejects.toMatchObject({ fault });
   return writes.allowed();
 }
@@ -38,11 +38,11 @@ test.each([
   [true, limits.callsFirst],
   [false, 8],
 ])("a slow success narrows the window unless there was an election: %s", async (was, allowed) => {
-  const slow: Partial<Service> = {
+  const slow: Partial<NodeApi> = {
     command: async () => ({ index: 1, term: term(1), result: "" }),
     wasLeaderlessSince: () => was,
   };
-  const { service, writes } = guardService(slow as Service, limits);
+  const { service, writes } = guardService(slow as NodeApi, limits);
   await service.command(request, true);
   expect(writes.allowed()).toBe(allowed);
 });
@@ -52,13 +52,13 @@ test("who asks for quotes without end takes neither reads' room nor the host's t
 });
 
 test("who asks for proofs without end takes no reads' room either", async () => {
-  expect(await begunOf("proof", (service) => service.proof(bytesOf("a")))).toBe(32);
+  expect(await begunOf("proof", (service) => service.proof(toBytes("a")))).toBe(32);
 });
 
 /** How many of 2,000 calls that never end were admitted, while reads go on. */
 async function begunOf(
   name: "attestation" | "proof",
-  ask: (service: Service) => Promise<unknown>,
+  ask: (service: NodeApi) => Promise<unknown>,
 ): Promise<number> {
   const { promise: never } = Promise.withResolvers<never>();
   let begun = 0;
@@ -66,8 +66,8 @@ async function begunOf(
     begun += 1;
     return never;
   };
-  const slow: Partial<Service> = { [name]: slowly, query: async () => 1 as never };
-  const { service } = guardService(slow as Service);
+  const slow: Partial<NodeApi> = { [name]: slowly, query: async () => 1 as never };
+  const { service } = guardService(slow as NodeApi);
   const asked = Array.from({ length: 2_000 }, () => ask(service));
   await expect(Promise.race(asked)).rejects.toMatchObject({ fault: { code: "overloaded" } });
   await expect(service.query("linearizable", () => 0)).resolves.toBe(1);
@@ -75,18 +75,18 @@ async function begunOf(
 }
 
 test("writes in progress are limited by their bytes, and reads go on meanwhile", async () => {
-  const { promise, resolve } = Promise.withResolvers<Placed>();
-  const stalled: Partial<Service> = {
+  const { promise, resolve } = Promise.withResolvers<CommandResult>();
+  const stalled: Partial<NodeApi> = {
     command: () => promise,
     proof: () => Promise.reject("asked"),
   };
-  const { service } = guardService(stalled as Service);
+  const { service } = guardService(stalled as NodeApi);
   const large = { ...request, command: "x".repeat(commandBytesMax) };
   const admitted = Array.from({ length: 64 }, () => service.command(large, true));
   await expect(service.command(large, true)).rejects.toMatchObject({
     fault: { code: "overloaded" },
   });
-  await expect(service.proof(bytesOf("a"))).rejects.toBe("asked");
+  await expect(service.proof(toBytes("a"))).rejects.toBe("asked");
   resolve({ index: 1, term: term(1), result: "" });
   await Promise.all(admitted);
   await expect(service.command(large, true)).resolves.toMatchObject({ index: 1 });

@@ -2,14 +2,14 @@
 import { once } from "node:events";
 import { expect, test } from "vitest";
 import { httpLimits } from "../../../../node/src/http/server.ts";
-import type { LogRecord, Service } from "../../../../node/src/runtime/service.ts";
+import type { LogRecord, NodeApi } from "../../../../node/src/runtime/service.ts";
 import { held, increment, nextAnswer, start, untilClosed } from "../wire.ts";
 
 const readLog = "GET /log HTTP/1.1\r\nhost: node\r\n\r\n";
 
 /** More than the kernel buffers for a server. */
 const megabytes = 8;
-const bulky: Partial<Service> = {
+const bulky: Partial<NodeApi> = {
   log: () => ({
     entries: [{ ...entry, content: "x".repeat(megabytes * 1_048_576) }],
     firstIndex: 1,

@@ -5,7 +5,7 @@ import { service, table, value, z } from "../../../../node/src/framework/service
 import { createApp } from "../../../../node/src/http/app.ts";
 import { sayWhatIsMissing } from "../../../../node/src/http/routes/calls.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
-import type { Service } from "../../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../../node/src/runtime/service.ts";
 import { flags } from "../../../../node/src/services/flags/index.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { failing, fixture, leaderUrl } from "../fixture.ts";
@@ -143,7 +143,7 @@ test("a question with a body is a query: no command comes of it", async () => {
     ({ body, chain }) => ({ sum: body.reduce((sum, one) => sum + one, 0), on: chain.chainId }),
   );
   const chain = { chainId: 7, contract: leaderUrl, confirmations: 1 };
-  const parts = fixture({ at: () => ({ chain }) as ReturnType<Service["at"]> });
+  const parts = fixture({ at: () => ({ chain }) as ReturnType<NodeApi["at"]> });
   const app = createApp({ ...parts, services: [sums] });
   expect(await ask(app, "POST /sum?consistency=local", [1, 2], "k")).toMatchObject({
     status: 200,
@@ -228,7 +228,7 @@ test("a stream is denied to whom its table is, and none begins for a HEAD", asyn
 test("a stream ends instead of sending a heartbeat once its member is unhealthy", async () => {
   const timeout = vi.spyOn(AbortSignal, "timeout").mockImplementation(() => AbortSignal.abort());
   onTestFinished(() => timeout.mockRestore());
-  const health = vi.fn<Service["health"]>();
+  const health = vi.fn<NodeApi["health"]>();
   health.mockReturnValueOnce({ ok: true }).mockReturnValue({ ok: false, reason: "cut off" });
   const app = createApp(fixture({ health }));
   const { body } = await app.request("/flags", { headers: { accept: "text/event-stream" } });

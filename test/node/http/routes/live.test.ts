@@ -11,7 +11,7 @@ import {
   serveLive,
 } from "../../../../node/src/http/routes/live.ts";
 import { type HttpOptions, httpLimits, startHttp } from "../../../../node/src/http/server.ts";
-import { createService } from "../../../../node/src/runtime/calls/answers.ts";
+import { createNodeApi } from "../../../../node/src/runtime/calls/answers.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { LiveReport } from "../../../../node/src/runtime/service.ts";
 import { certifyClient } from "../../../../node/src/transport/certificate.ts";
@@ -29,7 +29,7 @@ afterEach(async () => {
 /** The service of a node that has just started. */
 function newService() {
   const self = { bootKey: bootKey("22".repeat(32)), endpoint: null, version: "0", startedMs: 0 };
-  return createService({
+  return createNodeApi({
     nodeState: newNodeState(self),
     nowMs: () => 1_000,
     callMsMax: 1_000,

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import type { AnyService } from "../../../../node/src/framework/anyService.ts";
 import { service } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { hotCall, hotCallsOf } from "../../../../node/src/http/hotPath.ts";
+import { collectHotCalls, findHotCall } from "../../../../node/src/http/hotPath.ts";
 import { fixture } from "../fixture.ts";
 
 const pathOf = (segments: readonly string[]) => segments.map((each) => `/${each}`).join("");
@@ -42,7 +42,7 @@ test("both ways into the node choose the same route, in whatever order they were
     const chosen = await routed(services, `${path}/?`);
     expect(await routed([declaring(declared.toReversed())], path)).toBe(chosen);
     const request = { method: "POST", url: path, headers: { host: "a" } } as IncomingMessage;
-    const hot = hotCall(hotCallsOf(services), request);
+    const hot = findHotCall(collectHotCalls(services), request);
     if (hot !== undefined) expect(chosen).toBe(hot.call.route);
   });
   await fc.assert(property, { numRuns: 200 });

@@ -4,7 +4,10 @@ import { createServer } from "node:http";
 import { expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { clientsBehind, noteClient } from "../../../../node/src/http/clientAddress.ts";
+import {
+  createClientFinder,
+  recordClientAddress,
+} from "../../../../node/src/http/clientAddress.ts";
 import { asksForTable } from "../../../../node/src/http/routes/serviceRoutes.ts";
 import { serveTableSockets } from "../../../../node/src/http/routes/tableSocket.ts";
 import { loneStore } from "../../../support/loneStore.ts";
@@ -22,8 +25,8 @@ async function serve(store = loneStore()) {
   const app = createApp(parts);
   const sockets = serveTableSockets(app.fetch, 2);
   const server = createServer({ shouldUpgradeCallback: asksForTable(parts.services) });
-  const findClient = clientsBehind(["127.0.0.1"]);
-  server.on("upgrade", (request) => noteClient(request, findClient));
+  const findClient = createClientFinder(["127.0.0.1"]);
+  server.on("upgrade", (request) => recordClientAddress(request, findClient));
   server.on("upgrade", sockets.welcome);
   const port = await listenLocally(server);
   const open = (from = "10.0.0.1") =>

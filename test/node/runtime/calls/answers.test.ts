@@ -1,14 +1,17 @@
 import { expect, test } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { boot, type Replica } from "../../../../node/src/consensus/state/replica.ts";
-import { createService } from "../../../../node/src/runtime/calls/answers.ts";
+import { createNodeApi } from "../../../../node/src/runtime/calls/answers.ts";
 import { CallError, createCalls } from "../../../../node/src/runtime/calls/calls.ts";
-import { createForwarded, type Forwarded } from "../../../../node/src/runtime/calls/forwarded.ts";
+import {
+  createForwardedCalls,
+  type ForwardedCalls,
+} from "../../../../node/src/runtime/calls/forwarded.ts";
 import { trackStateAge } from "../../../../node/src/runtime/calls/stateAge.ts";
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { PeerResponse, Peers } from "../../../../node/src/runtime/ports.ts";
-import type { Query, Service } from "../../../../node/src/runtime/service.ts";
+import type { NodeApi, Query } from "../../../../node/src/runtime/service.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
 import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
@@ -43,11 +46,11 @@ function activeLeader(): Replica {
 /** Member b, which calls its leader with `request`. */
 function serviceAt(
   request: Peers["request"],
-  forwarded = createForwarded(nowMs),
+  forwarded = createForwardedCalls(nowMs),
   replica = followerOfA(),
   stepDown: Member["stepDown"] = async () => undefined,
   overrides: Partial<Member> = {},
-): Service {
+): NodeApi {
   const limits = { commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 100 };
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
@@ -62,7 +65,7 @@ function serviceAt(
     ...overrides,
   };
   const self = { bootKey: b.bootKey, endpoint: "http://b", version: "0", startedMs: 0 };
-  return createService({
+  return createNodeApi({
     nodeState: { ...newNodeState(self), member: member as Member },
     nowMs,
     callMsMax: 1_000,
@@ -133,9 +136,9 @@ test.each([
 );
 
 /** The first call is lost with its leader. */
-function losingOneCall(): Service {
+function losingOneCall(): NodeApi {
   let isReplaced = false;
-  const forwarded: Forwarded = {
+  const forwarded: ForwardedCalls = {
     async until(_leader, answer) {
       if (isReplaced) return await answer;
       isReplaced = true;
@@ -159,7 +162,7 @@ test("a call that is lost with its leader is sent again, unless it could be appl
 
 test("a write that must not be forwarded does not wait for a leader", async () => {
   const leaderless = { ...followerOfA(), following: null };
-  const service = serviceAt(() => expect.unreachable(), createForwarded(nowMs), leaderless);
+  const service = serviceAt(() => expect.unreachable(), createForwardedCalls(nowMs), leaderless);
   const fault = { code: "leader.unknown" };
   await expect(service.command(request, false)).rejects.toMatchObject({ fault });
 });
@@ -170,7 +173,7 @@ test("a follower keeps a write instead of forwarding it to a leader that has fal
     asked.push(kind);
     return committed;
   };
-  const service = serviceAt(ask, createForwarded(nowMs), { ...followerOfA(), nowMs: 600 });
+  const service = serviceAt(ask, createForwardedCalls(nowMs), { ...followerOfA(), nowMs: 600 });
   const fault = { code: "leader.unknown" };
   await expect(service.command(request, true, { aborted: true })).rejects.toMatchObject({ fault });
   expect(asked).toEqual([]);
@@ -198,7 +201,7 @@ test("a restarted node reads nothing out before it knows again what it said, but
   ]);
   const restarted = boot(setupOf(b), { promised: null, snapshot: null, entries }, 0);
   const nobody = () => Promise.reject(new Error("asked"));
-  const service = serviceAt(nobody, createForwarded(nowMs), restarted);
+  const service = serviceAt(nobody, createForwardedCalls(nowMs), restarted);
   const fault = { code: "node.unavailable" };
   await expect(service.query("local", count)).rejects.toMatchObject({ fault });
   await expect(service.receipt(1, () => true)).rejects.toMatchObject({ fault });
@@ -241,7 +244,7 @@ test("a member that has rejoined answers nothing from its own state until it has
 });
 
 test("a local read is as old as the last linearizable read, at a leader as at a follower", async () => {
-  function serviceOf(replica: Replica): Service {
+  function serviceOf(replica: Replica): NodeApi {
     let clockMs = -29_000;
     const catchUp = () => expect.unreachable();
     const stateAge = trackStateAge({ replica: () => replica, nowMs: () => clockMs, catchUp });

@@ -56,9 +56,9 @@ test("a command whose caller has gone is dropped unless it is already in the log
   const [gone, late] = [new AbortController(), new AbortController()];
   const first = fateOf(calls.command((ticket) => tickets.push(ticket), gone.signal));
   const second = fateOf(calls.command((ticket) => tickets.push(ticket), late.signal));
-  expect(tickets.map(calls.isWanted)).toEqual([true, true]);
+  expect(tickets.map(calls.isAwaited)).toEqual([true, true]);
   gone.abort();
-  expect(tickets.map(calls.isWanted)).toEqual([false, true]);
+  expect(tickets.map(calls.isAwaited)).toEqual([false, true]);
   expect(await first).toBe("overloaded");
   tickets.shift();
   place(7, term(2));
@@ -73,7 +73,7 @@ test("a command that timed out before it was appended is not executed later", as
   clock.nowMs = limits.commandMsMax;
   calls.sweep(null);
   expect(await fate).toBe("commit.timeout");
-  expect(tickets.map(calls.isWanted)).toEqual([false]);
+  expect(tickets.map(calls.isAwaited)).toEqual([false]);
 });
 
 test("a command whose index went to another term's entry fails as definite", async () => {

@@ -3,21 +3,21 @@ import { expect, test } from "vitest";
 import { describePayload } from "../../../../node/src/runtime/calls/describe.ts";
 import { allLeases } from "../../../../node/src/stateMachine/etcd/leases.ts";
 import { makeSalt, sha256Bytes } from "../../../../node/src/storage/digest.ts";
-import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
+import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { encodeWrites, type Write } from "../../../../node/src/store/writes.ts";
 
-const lease = bytesOf("\0\0\0\0\0\0\0\x07");
+const lease = toBytes("\0\0\0\0\0\0\0\x07");
 const salt = makeSalt();
-const put = { kind: "put", salt, value: bytesOf("1") } as const;
+const put = { kind: "put", salt, value: toBytes("1") } as const;
 const writes: readonly Write[] = [
-  { ...put, space: "data", key: bytesOf("lock"), lease },
-  { ...put, space: "system", key: bytesOf(`${allLeases.from}${lease}`), lease: noBytes },
+  { ...put, space: "data", key: toBytes("lock"), lease },
+  { ...put, space: "system", key: toBytes(`${allLeases.from}${lease}`), lease: noBytes },
 ];
 const payload = encodeWrites(writes, sha256Bytes);
 
 test("a write's author is shown only to callers who may read the key", () => {
   const written = encodeWrites(
-    [...writes, { kind: "author", value: bytesOf("ada"), salt }],
+    [...writes, { kind: "author", value: toBytes("ada"), salt }],
     sha256Bytes,
   );
   expect(describePayload(written, (key) => key === "lock")).toMatchObject({ author: "ada" });
@@ -25,13 +25,13 @@ test("a write's author is shown only to callers who may read the key", () => {
 });
 
 test("permission to list leases does not reveal their owners", () => {
-  const author = { kind: "author", value: bytesOf("ada"), salt } as const;
+  const author = { kind: "author", value: toBytes("ada"), salt } as const;
   const mayList = (_key: string, space = "data") => space === "system";
   for (const its of [writes, writes.slice(1)]) {
     const written = encodeWrites([...its, author], sha256Bytes);
     expect(describePayload(written, mayList)).not.toHaveProperty("author");
   }
-  const user = { ...put, space: "system", key: bytesOf("auth/user/bob"), lease: noBytes } as const;
+  const user = { ...put, space: "system", key: toBytes("auth/user/bob"), lease: noBytes } as const;
   const added = encodeWrites([user, author], sha256Bytes);
   expect(describePayload(added, mayList)).toMatchObject({ author: "ada" });
 });

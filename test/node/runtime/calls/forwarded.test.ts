@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
-import { createForwarded } from "../../../../node/src/runtime/calls/forwarded.ts";
+import { createForwardedCalls } from "../../../../node/src/runtime/calls/forwarded.ts";
 import { bootOf } from "../../consensus/support.ts";
 
 const [bootA, bootB] = [bootOf(0), bootOf(1)];
@@ -11,7 +11,7 @@ const byB = { ...bootB, ...under };
 
 function open() {
   const clock = { nowMs: 0 };
-  const forwarded = createForwarded(() => clock.nowMs);
+  const forwarded = createForwardedCalls(() => clock.nowMs);
   const answer = Promise.withResolvers<string>();
   const call = forwarded.until(a, answer.promise).catch((error) => error.fault?.code ?? "failed");
   return { clock, forwarded, answer, call };

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import {
-  answerKeepAlives,
   createKeepAliveForwarder,
+  handleKeepAlives,
   keepAliveCommand,
 } from "../../../../node/src/runtime/calls/keepAliveBatches.ts";
 import type { PeerResponse } from "../../../../node/src/runtime/ports.ts";
@@ -15,7 +15,7 @@ const echo = async ({ command }: Request) => ({ index: 5, term: term(2), result:
 async function forwardAll(leader: (payload: Uint8Array) => Promise<PeerResponse>) {
   const sent = { batches: 0, alone: 0 };
   const forward = createKeepAliveForwarder({
-    askLeader(request) {
+    sendToLeader(request) {
       sent.batches += 1;
       return request.kind === "service" ? leader(request.payload) : expect.fail(request.kind);
     },
@@ -34,7 +34,7 @@ async function forwardAll(leader: (payload: Uint8Array) => Promise<PeerResponse>
 }
 
 test("the keep-alives of one turn share requests to the leader, and each gets its own result", async () => {
-  const forwarded = await forwardAll((payload) => answerKeepAlives(payload, echo));
+  const forwarded = await forwardAll((payload) => handleKeepAlives(payload, echo));
   expect(forwarded).toEqual({ batches: 2, alone: 0, results: commands });
 });
 
@@ -46,6 +46,6 @@ test("a leader of an earlier release gets each keep-alive as a command", async (
 
 test("a leader's fault reaches the follower", async () => {
   const deposed = () => Promise.reject(new CallError({ code: "leader.unknown" }, "deposed"));
-  const forwarded = forwardAll((payload) => answerKeepAlives(payload, deposed));
+  const forwarded = forwardAll((payload) => handleKeepAlives(payload, deposed));
   await expect(forwarded).rejects.toThrow("leader.unknown");
 });

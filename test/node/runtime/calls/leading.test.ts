@@ -6,10 +6,10 @@ import type {
   Replica,
 } from "../../../../node/src/consensus/state/replica.ts";
 import {
-  isCalm,
+  findServingLeader,
+  isStable,
   leads,
-  serving,
-  servingLeader,
+  servingLeaderId,
 } from "../../../../node/src/runtime/calls/leading.ts";
 import { a, b, c } from "../../consensus/boots.ts";
 import { registered, rosterOfBoots, viewOf } from "../../consensus/support.ts";
@@ -33,15 +33,15 @@ function followerIn(number: number, leader: typeof a, changes: Partial<Following
 }
 
 test("a follower knows its leader through a mandate that only changes the members", () => {
-  expect(servingLeader(followerIn(1, a, {}))).toBe(a.member);
-  expect(servingLeader(followerIn(2, a, {}))).toBe(a.member);
+  expect(servingLeaderId(followerIn(1, a, {}))).toBe(a.member);
+  expect(servingLeaderId(followerIn(2, a, {}))).toBe(a.member);
   const starting = { term: term(2), mandate: mandate(2), active: false, goesOn: true };
-  expect(servingLeader(followerIn(2, a, starting))).toBe(a.member);
+  expect(servingLeaderId(followerIn(2, a, starting))).toBe(a.member);
 });
 
 test("a leader that the contract replaced, or that never was active, is none", () => {
-  expect(servingLeader(followerIn(2, c, {}))).toBeNull();
-  expect(servingLeader(followerIn(1, a, { active: false }))).toBeNull();
+  expect(servingLeaderId(followerIn(2, c, {}))).toBeNull();
+  expect(servingLeaderId(followerIn(1, a, { active: false }))).toBeNull();
 });
 
 test.each([
@@ -67,17 +67,17 @@ test("a leader that goes on leads no more once no quorum has joined it in time",
 });
 
 test("the boot that serves is told with its term, and whether it is this one", () => {
-  expect(serving(followerIn(1, a, {}))).toEqual({
+  expect(findServingLeader(followerIn(1, a, {}))).toEqual({
     ...a,
     term: term(1),
     mandate: 1,
     isSelf: false,
   });
-  expect(serving(followerIn(2, c, {}))).toBeNull();
+  expect(findServingLeader(followerIn(2, c, {}))).toBeNull();
   const replica = registered(a, viewOf(roster, 1, a), [b, c]);
   const held = replica.leadership ?? expect.unreachable();
   const leadership = { ...held, stage: "active" } as Leadership;
-  expect(serving({ ...replica, leadership })).toEqual({
+  expect(findServingLeader({ ...replica, leadership })).toEqual({
     ...a,
     term: leadership.term,
     mandate: 1,
@@ -87,26 +87,26 @@ test("the boot that serves is told with its term, and whether it is this one", (
 
 test("all is calm while a leader serves under the mandate that the contract shows, and is heard", () => {
   const calm = followerIn(1, a, {});
-  expect(isCalm(calm)).toBe(true);
+  expect(isStable(calm)).toBe(true);
   const suspicion = { ...calm.suspicion, sinceMs: 0 };
-  expect(isCalm({ ...calm, suspicion })).toBe(false);
-  expect(isCalm({ ...calm, status: "recovering" })).toBe(false);
-  expect(isCalm({ ...calm, following: null })).toBe(false);
-  expect(isCalm(followerIn(2, a, {}))).toBe(false);
+  expect(isStable({ ...calm, suspicion })).toBe(false);
+  expect(isStable({ ...calm, status: "recovering" })).toBe(false);
+  expect(isStable({ ...calm, following: null })).toBe(false);
+  expect(isStable(followerIn(2, a, {}))).toBe(false);
   const view = viewOf(roster, 1, a);
-  expect(isCalm({ ...calm, view: { ...view, confirmed: false } })).toBe(false);
+  expect(isStable({ ...calm, view: { ...view, confirmed: false } })).toBe(false);
 });
 
 test("a leader without its quorum is not calm: another one may be named", () => {
   const replica = registered(a, viewOf(roster, 1, a), [b, c]);
   const held = replica.leadership ?? expect.unreachable();
   const leading = { ...replica, leadership: { ...held, stage: "active" } as Leadership };
-  expect(isCalm(leading)).toBe(true);
+  expect(isStable(leading)).toBe(true);
   const lateMs = held.quorumAwakeMs + replica.setup.suspectAfterMs + 1;
-  expect(isCalm({ ...leading, awakeMs: lateMs })).toBe(false);
+  expect(isStable({ ...leading, awakeMs: lateMs })).toBe(false);
 });
 
 test("a former leader does not take the member that it followed before its own term for the leader", () => {
   const promised = { term: term(2), leaderBootKey: b.bootKey };
-  expect(servingLeader({ ...followerIn(3, a, {}), promised })).toBeNull();
+  expect(servingLeaderId({ ...followerIn(3, a, {}), promised })).toBeNull();
 });

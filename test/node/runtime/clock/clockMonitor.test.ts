@@ -18,7 +18,7 @@ function startMonitor(wallErrorMs: number, answers: (trueMs: number) => (string 
   }));
   const askMembers = async () =>
     answers(time.trueMs).map((text) => (text === null ? null : Buffer.from(text)));
-  const check = createClockMonitor({ clock, askMembers, rpc, log });
+  const check = createClockMonitor({ clock, fetchMemberTimes: askMembers, rpc, log });
 
   async function run(rounds: number): Promise<void> {
     for (let round = 0; round < rounds; round += 1) {

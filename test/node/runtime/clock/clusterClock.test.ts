@@ -12,7 +12,7 @@ describe.each([2, -2, 400, -400])("a wall clock that jumps by %i days", (days) =
     for (const ms of [25_000, 3_600_000, 30 * dayMs]) {
       pass(ms);
       readIdleChain();
-      clock.noteMembers([time.trueMs, time.trueMs], 2);
+      clock.recordMemberTimes([time.trueMs, time.trueMs], 2);
       expect(errorMs()).toBe(0);
     }
   });
@@ -21,7 +21,7 @@ describe.each([2, -2, 400, -400])("a wall clock that jumps by %i days", (days) =
     const { time, clock, errorMs, readNewBlock } = startMachine();
     time.wallErrorMs = jumpMs;
     readNewBlock();
-    clock.noteMembers([time.trueMs], 2);
+    clock.recordMemberTimes([time.trueMs], 2);
     const difference = `${Math.abs(jumpMs) / 1_000} s ${days > 0 ? "ahead of" : "behind"}`;
     expect(clock.status()).toMatchObject({
       ok: false,
@@ -36,9 +36,9 @@ describe.each([2, -2, 400, -400])("a wall clock that jumps by %i days", (days) =
 
   test("is not followed if only a minority of the members has that time", () => {
     const { time, clock, errorMs } = startMachine();
-    clock.noteMembers([time.trueMs], 2);
+    clock.recordMemberTimes([time.trueMs], 2);
     time.wallErrorMs = jumpMs;
-    clock.noteMembers([time.trueMs + jumpMs], 2);
+    clock.recordMemberTimes([time.trueMs + jumpMs], 2);
     expect(errorMs()).toBe(0);
   });
 
@@ -46,7 +46,7 @@ describe.each([2, -2, 400, -400])("a wall clock that jumps by %i days", (days) =
     const { time, clock, errorMs, readNewBlock } = startMachine();
     readNewBlock();
     time.wallErrorMs = jumpMs;
-    clock.noteMembers([time.trueMs + jumpMs, time.trueMs + jumpMs], 2);
+    clock.recordMemberTimes([time.trueMs + jumpMs, time.trueMs + jumpMs], 2);
     expect(errorMs()).toBe(0);
   });
 });
@@ -66,12 +66,15 @@ type Machine = ReturnType<typeof startMachine>;
 
 test.each<[string, (machine: Machine) => void]>([
   ["a new block", ({ readNewBlock }) => readNewBlock()],
-  ["the pending block", ({ clock, time }) => clock.notePendingBlock(time.trueMs)],
+  ["the pending block", ({ clock, time }) => clock.recordPendingBlock(time.trueMs)],
   ["a chain that is further ahead", ({ readNewBlock }) => readNewBlock(9 * dayMs)],
-  ["most other members", ({ clock, time }) => clock.noteMembers([time.trueMs, time.trueMs], 2)],
+  [
+    "most other members",
+    ({ clock, time }) => clock.recordMemberTimes([time.trueMs, time.trueMs], 2),
+  ],
 ])("after a suspension, the wall clock is followed once %s confirms it", (_source, confirm) => {
   const machine = startMachine();
-  machine.clock.noteMembers([machine.time.trueMs], 2);
+  machine.clock.recordMemberTimes([machine.time.trueMs], 2);
   machine.suspend(dayMs);
   expect(machine.errorMs()).toBe(-dayMs);
   confirm(machine);
@@ -81,7 +84,7 @@ test.each<[string, (machine: Machine) => void]>([
 describe("a member that starts with a wrong wall clock", () => {
   test.each([2, -2])("takes the other members' time (%i days)", (days) => {
     const { time, clock, errorMs } = startMachine(days * dayMs);
-    clock.noteMembers([time.trueMs], 2);
+    clock.recordMemberTimes([time.trueMs], 2);
     expect([errorMs(), clock.status().ok]).toEqual([0, false]);
   });
 
@@ -95,7 +98,7 @@ describe("a member that starts with a wrong wall clock", () => {
     const { time, clock, readIdleChain, readNewBlock } = startMachine(2 * dayMs);
     const [yesterdayMs, tomorrowMs] = [time.trueMs - dayMs, time.trueMs + dayMs];
     readIdleChain();
-    clock.notePendingBlock(time.trueMs);
+    clock.recordPendingBlock(time.trueMs);
     expect([clock.hasPassed(tomorrowMs), clock.confirmedMs()]).toEqual([false, null]);
     readNewBlock();
     expect([clock.hasPassed(yesterdayMs), clock.hasPassed(tomorrowMs)]).toEqual([true, false]);
@@ -104,7 +107,7 @@ describe("a member that starts with a wrong wall clock", () => {
   test.each([2, -2])("follows its correction once the chain confirms it (%i days)", (days) => {
     const { time, clock, errorMs } = startMachine(days * dayMs);
     time.wallErrorMs = 0;
-    clock.notePendingBlock(time.trueMs);
+    clock.recordPendingBlock(time.trueMs);
     expect([errorMs(), clock.status().ok]).toEqual([0, true]);
   });
 });
@@ -114,7 +117,7 @@ test("the last block of an idle chain is ignored, even if it is returned as the 
   readIdleChain();
   pass(1_000);
   readIdleChain();
-  clock.notePendingBlock(time.trueMs - 3 * dayMs);
+  clock.recordPendingBlock(time.trueMs - 3 * dayMs);
   expect(errorMs()).toBe(0);
   expect(clock.status()).toMatchObject({ ok: true, aheadMs: { chain: null } });
 });
@@ -124,7 +127,7 @@ test.each([100_000, dayMs])("a block that is first read after %i ms raises no al
   readIdleChain();
   const timestampMs = time.trueMs;
   pass(gapMs);
-  clock.noteBlock({ number: 2n, timestampMs });
+  clock.recordBlock({ number: 2n, timestampMs });
   expect([errorMs(), clock.status().ok]).toEqual([0, true]);
 });
 

@@ -27,13 +27,13 @@ export function startMachine(wallErrorMs = 0) {
     },
     /** How far the cluster time is ahead of the true time. */
     errorMs: () => clock.nowMs() - time.trueMs,
-    readIdleChain: () => clock.noteBlock(block),
+    readIdleChain: () => clock.recordBlock(block),
     /** Two reads of the contract, with a new block between them. */
     readNewBlock(chainErrorMs = 0): void {
-      clock.noteBlock(block);
+      clock.recordBlock(block);
       pass(500);
       block = { number: block.number + 1n, timestampMs: time.trueMs + chainErrorMs };
-      clock.noteBlock(block);
+      clock.recordBlock(block);
     },
   };
 }

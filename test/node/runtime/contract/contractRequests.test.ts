@@ -8,7 +8,7 @@ import {
   mandate,
   memberId,
 } from "../../../../node/src/consensus/state/ids.ts";
-import { rosterOf } from "../../../../node/src/consensus/state/roster.ts";
+import { createRoster } from "../../../../node/src/consensus/state/roster.ts";
 import {
   type ContractRequest,
   createContractRequester,
@@ -28,7 +28,7 @@ const seat = (slot: number, id: MemberId) => ({ slot, id, bootKey: bootKey("0b".
 const view: ContractView = {
   mandate: mandate(5),
   leader: a,
-  roster: rosterOf([seat(3, a), seat(7, b), seat(9, c)], sha256Chain),
+  roster: createRoster([seat(3, a), seat(7, b), seat(9, c)], sha256Chain),
   genesisSize: 3,
   coldMandate: mandate(0),
   beginnings: [],

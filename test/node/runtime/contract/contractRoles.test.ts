@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { contractRolesBy } from "../../../../node/src/runtime/contract/contractRoles.ts";
+import { createContractRoleLookup } from "../../../../node/src/runtime/contract/contractRoles.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
 
 const owner = `0x${"17".repeat(20)}`;
@@ -14,7 +14,7 @@ const hourMs = 3_600_000;
 test("the owner is root, until the contract has not been read for an hour", () => {
   let nowMs = 5;
   let known: { view: ChainView; readAtMs: number } | null = null;
-  const rolesOf = contractRolesBy(
+  const rolesOf = createContractRoleLookup(
     () => known,
     () => nowMs,
   );

@@ -1,8 +1,11 @@
 import { expect, test } from "vitest";
 import { bootKey, memberId } from "../../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../../node/src/errors.ts";
-import { type EnrolOptions, enrol } from "../../../../node/src/runtime/contract/enrol.ts";
-import type { Registration, Standing } from "../../../../node/src/runtime/ports.ts";
+import {
+  type NftRegistrationOptions,
+  registerWithNft,
+} from "../../../../node/src/runtime/contract/enrol.ts";
+import type { Registration, RegistrationStatus } from "../../../../node/src/runtime/ports.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
 const own = bootKey("0b".repeat(32));
@@ -17,16 +20,16 @@ const registration: Registration = {
 
 /** A contract that returns one standing after another. The last one is repeated. */
 function enrolWith(
-  standings: readonly Standing[],
+  standings: readonly RegistrationStatus[],
   send: () => Promise<void>,
-  changes: Partial<EnrolOptions> = {},
+  changes: Partial<NftRegistrationOptions> = {},
 ) {
   const { log, lines } = recordingLog();
   const waiting: (string | null)[] = [];
   const sent: string[] = [];
   const announced: string[] = [];
   let asked = 0;
-  const outcome = enrol({
+  const outcome = registerWithNft({
     chain: {
       async standing() {
         const now = standings[Math.min(asked, standings.length - 1)];
@@ -66,8 +69,8 @@ function enrolWith(
   return { outcome, waiting, sent, announced, lines };
 }
 
-const token: Standing = { kind: "token", tokenId: 1n };
-const listed = (key: typeof own, waiting: boolean): Standing => ({
+const token: RegistrationStatus = { kind: "token", tokenId: 1n };
+const listed = (key: typeof own, waiting: boolean): RegistrationStatus => ({
   kind: "registered",
   tokenId: 1n,
   bootKey: key,

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { ChainError } from "../../../../node/src/chain/errors.ts";
 import {
-  keepMandates,
-  type MandateLogged,
+  type MandateEvent,
+  trackMandates,
 } from "../../../../node/src/runtime/contract/mandates.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
 import { chainViewOf } from "../../../support/chainViews.ts";
@@ -14,7 +14,7 @@ const names = { ofToken: (tokenId: bigint) => `node${tokenId}` };
 const viewAt = (mandate: number, number: bigint): ChainView =>
   ({ view: { mandate }, members: [], block: { number } }) as unknown as ChainView;
 
-const begun = (mandate: number, leader: number): MandateLogged => ({
+const begun = (mandate: number, leader: number): MandateEvent => ({
   mandate,
   leader,
   reason: "no-confidence",
@@ -34,7 +34,7 @@ function chainOf(leaders: readonly number[]) {
       .map((leader, at) => begun(at + 1, leader))
       .filter(({ block }) => block >= from && block <= to);
   };
-  return { asked, mandates: keepMandates(read, names, log) };
+  return { asked, mandates: trackMandates(read, names, log) };
 }
 
 test("the chain is queried once per change, for the blocks since the last query", async () => {
@@ -75,7 +75,7 @@ test("a failed read is retried with the next view", async () => {
     if (fails) throw new Error("no logs here");
     return [begun(1, 0)];
   };
-  const mandates = keepMandates(read, names, log);
+  const mandates = trackMandates(read, names, log);
   mandates.onView(viewAt(1, 10n));
   await new Promise(setImmediate);
   expect(mandates.latest()).toEqual([]);
@@ -86,7 +86,7 @@ test("a failed read is retried with the next view", async () => {
 
 test("a mandate names the members who held the slots at that time, even if a slot was reused", async () => {
   const removal = { ...begun(3, 0), voters: [], removed: { slot: 1, tokenId: 7n } };
-  const mandates = keepMandates(async () => [begun(2, 1), removal, begun(4, 1)], names, log);
+  const mandates = trackMandates(async () => [begun(2, 1), removal, begun(4, 1)], names, log);
   mandates.onView(chainViewOf({ tokens: [1, 2, 3], mandate: 4 }));
   await mandates.caughtUp();
   expect(mandates.latest()).toMatchObject([
@@ -97,11 +97,11 @@ test("a mandate names the members who held the slots at that time, even if a slo
 });
 
 test("an endpoint that searches only a few blocks still shows how a new mandate began", async () => {
-  async function read(from: bigint, to: bigint): Promise<readonly MandateLogged[]> {
+  async function read(from: bigint, to: bigint): Promise<readonly MandateEvent[]> {
     if (to - from >= 10n) throw new ChainError({ code: "chain.tooLarge", reason: "" }, "too large");
     return [begun(1, 0), begun(50, 1)].filter(({ block }) => block >= from && block <= to);
   }
-  const mandates = keepMandates(read, names, log);
+  const mandates = trackMandates(read, names, log);
   for (const view of [viewAt(49, 100n), viewAt(49, 498n), viewAt(50, 502n)]) {
     mandates.onView(view);
     await mandates.caughtUp();

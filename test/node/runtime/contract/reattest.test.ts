@@ -2,8 +2,8 @@ import { afterEach, expect, test } from "vitest";
 import { type BootKey, bootKey, memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { BootProof, Verdict } from "../../../../node/src/runtime/attestation.ts";
 import {
-  keepAttesting,
   type ReattestOptions,
+  startReattestation,
 } from "../../../../node/src/runtime/contract/reattest.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
@@ -33,7 +33,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
   const { log, lines } = recordingLog();
   const controller = new AbortController();
   ending.push(controller);
-  const reattest = keepAttesting({
+  const reattest = startReattestation({
     verdicts: {
       of: refusal,
       refused: () => state.refused,

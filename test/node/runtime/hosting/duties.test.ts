@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { bootKey, mandate, memberId, term } from "../../../../node/src/consensus/state/ids.ts";
 import { createDuties } from "../../../../node/src/runtime/hosting/duties.ts";
-import { emptyStore, momentOf } from "../../../../node/src/store/store.ts";
+import { currentMoment, emptyStore } from "../../../../node/src/store/store.ts";
 
 test("a new leader looks for effects only once it has applied the earlier terms, which may have finished them", () => {
   const store = emptyStore();
@@ -12,7 +12,7 @@ test("a new leader looks for effects only once it has applied the earlier terms,
     replicated: () => ({
       read(read) {
         state.reads += 1;
-        return read(store, momentOf(store), () => null);
+        return read(store, currentMoment(store), () => null);
       },
     }),
     isTermApplied: () => state.isTermApplied,

@@ -1,9 +1,16 @@
 import { expect, test } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
-import { callOf, handlersOf, requestFor } from "../../../../node/src/framework/command.ts";
+import {
+  createHandlers,
+  toCallCommand,
+  toRequest,
+} from "../../../../node/src/framework/command.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
-import { serviceAtWork, serviceHost } from "../../../../node/src/runtime/hosting/serviceHost.ts";
+import {
+  createServiceHost,
+  serviceAtWork,
+} from "../../../../node/src/runtime/hosting/serviceHost.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
@@ -30,7 +37,7 @@ const rows = service("rows", { rows: table(z.string()) })
 /** A leader and a follower, which knows only what the log says. */
 function leaderWith(deadlineMs: () => number, quotaBytes = Number.POSITIVE_INFINITY) {
   const noted: unknown[] = [];
-  const host = serviceHost({
+  const host = createServiceHost({
     url: "http://leader.test",
     cluster: () => ({ chainId: 1, contract: "0x", members: [], departing: [], slots: {} }),
     log: { warn: () => undefined, error: (fields) => void noted.push(fields) },
@@ -38,7 +45,7 @@ function leaderWith(deadlineMs: () => number, quotaBytes = Number.POSITIVE_INFIN
   });
   const within: typeof host.within = (of, run) =>
     host.within({ ...of, options: { endsSurely: true } }, () => withDeadline(deadlineMs(), run));
-  const handlers = handlersOf([rows], { ...host, within });
+  const handlers = createHandlers([rows], { ...host, within });
   const leader = createStateMachine({ ...storeOptions, handlers, quotaBytes });
   const follower = createStateMachine(storeOptions);
   let index = 1;
@@ -47,8 +54,8 @@ function leaderWith(deadlineMs: () => number, quotaBytes = Number.POSITIVE_INFIN
     follower,
     noted,
     carryOut(route: string, body?: string) {
-      const command = callOf(route, { params: {}, query: null, body });
-      const request = requestFor(rows, command, { caller: null, idempotencyKey: null });
+      const command = toCallCommand(route, { params: {}, query: null, body });
+      const request = toRequest(rows, command, { caller: null, idempotencyKey: null });
       const place = { index, term: term(1), timeMs: 5 };
       const proposed = leader.propose(encodeRequest(request), place);
       if (proposed.payload === null) return proposed.fault;
@@ -99,7 +106,7 @@ test("the store changes only after a command has finished, so termination cannot
 
 function warningHost() {
   const warnings: unknown[] = [];
-  const host = serviceHost({
+  const host = createServiceHost({
     url: "http://leader.test",
     cluster: () => expect.unreachable(),
     log: { warn: (fields) => void warnings.push(fields), error: () => undefined },

@@ -2,9 +2,9 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { longTexts } from "../../../../node/src/runtime/lib/longTexts.ts";
 import {
-  handLongTextsTo,
-  type LongTexts,
-  textOf,
+  decodeLatin1,
+  setNativeTextCodec,
+  type TextCodec,
   writeCharacters,
   writeNumber,
   writer,
@@ -12,9 +12,9 @@ import {
 } from "../../../../node/src/store/codec.ts";
 
 test("the native text conversion matches the store's own", () => {
-  const through = (by: LongTexts | null, bytes: Uint8Array, from: number) => {
-    handLongTextsTo(by);
-    const text = textOf(bytes, from, bytes.length);
+  const through = (by: TextCodec | null, bytes: Uint8Array, from: number) => {
+    setNativeTextCodec(by);
+    const text = decodeLatin1(bytes, from, bytes.length);
     const to = writer();
     writeNumber(to, 7, 1);
     writeCharacters(to, text);

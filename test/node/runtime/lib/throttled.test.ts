@@ -1,10 +1,10 @@
 import { expect, test, vi } from "vitest";
-import { throttled } from "../../../../node/src/runtime/lib/throttled.ts";
+import { createThrottle } from "../../../../node/src/runtime/lib/throttled.ts";
 
 test("work that holds everything up leaves nine times as long for the rest", async () => {
   vi.useFakeTimers({ toFake: ["performance"] });
   const rests: number[] = [];
-  const spare = throttled(async (ms) => void rests.push(ms));
+  const spare = createThrottle(async (ms) => void rests.push(ms));
   const taking = (ms: number) => spare(() => vi.advanceTimersByTime(ms));
   await taking(2);
   await taking(0);
@@ -14,7 +14,7 @@ test("work that holds everything up leaves nine times as long for the rest", asy
 });
 
 test("a failure is its caller's alone, and a crowd is refused", async () => {
-  const spare = throttled();
+  const spare = createThrottle();
   const failing = spare(() => {
     throw new Error("no");
   });

@@ -1,21 +1,25 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { proofSchema, stateProofIn, written } from "../../../../node/src/runtime/proofs/proof.ts";
-import { type Bytes, bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
+import {
+  fromProofJson,
+  proofSchema,
+  toProofJson,
+} from "../../../../node/src/runtime/proofs/proof.ts";
+import { type Bytes, noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import type { StateProof } from "../../../../node/src/store/stateHash.ts";
 import { keyProof } from "../../http/fixture.ts";
 
 const bytes = (minLength: number, maxLength = minLength): fc.Arbitrary<Bytes> =>
   fc
     .uint8Array({ minLength, maxLength })
-    .map((each) => bytesOf(Buffer.from(each).toString("latin1")));
+    .map((each) => toBytes(Buffer.from(each).toString("latin1")));
 const count = fc.integer({ min: 1, max: 2 ** 48 - 1 });
 const held = fc.record({
   value: bytes(0, 20),
   createRevision: count,
   modRevision: count,
   version: count,
-  lease: fc.oneof(fc.constant(noBytes), fc.constant(bytesOf("\0\0\0\0\0\0\0\x01"))),
+  lease: fc.oneof(fc.constant(noBytes), fc.constant(toBytes("\0\0\0\0\0\0\0\x01"))),
   salt: bytes(16),
 });
 const stateProof: fc.Arbitrary<StateProof> = fc.record({
@@ -30,17 +34,17 @@ const stateProof: fc.Arbitrary<StateProof> = fc.record({
 test("a proof with arbitrary bytes survives a round trip", () => {
   fc.assert(
     fc.property(stateProof, (proof) => {
-      const text = JSON.stringify(written({ ...keyProof, proof }));
-      expect(stateProofIn(proofSchema.parse(JSON.parse(text)))).toEqual(proof);
+      const text = JSON.stringify(toProofJson({ ...keyProof, proof }));
+      expect(fromProofJson(proofSchema.parse(JSON.parse(text)))).toEqual(proof);
     }),
   );
 });
 
 test("the text field must match the bytes, and is left out for long values", () => {
-  const saying = (text: string) => ({ ...written(keyProof), key: { base64: "YQ==", text } });
+  const saying = (text: string) => ({ ...toProofJson(keyProof), key: { base64: "YQ==", text } });
   expect(proofSchema.safeParse(saying("a")).success).toBe(true);
   expect(proofSchema.safeParse(saying("b")).success).toBe(false);
-  const long = bytesOf("x".repeat(5_000));
-  const { key } = written({ ...keyProof, proof: { ...keyProof.proof, key: long } });
+  const long = toBytes("x".repeat(5_000));
+  const { key } = toProofJson({ ...keyProof, proof: { ...keyProof.proof, key: long } });
   expect(key).toEqual({ base64: Buffer.from(long).toString("base64") });
 });

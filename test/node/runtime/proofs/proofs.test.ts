@@ -4,13 +4,17 @@ import { type Entry, makeEntry } from "../../../../node/src/consensus/state/entr
 import { type Hash, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { createCertificates } from "../../../../node/src/runtime/proofs/certificates.ts";
-import { proofSchema, stateProofIn, written } from "../../../../node/src/runtime/proofs/proof.ts";
+import {
+  fromProofJson,
+  proofSchema,
+  toProofJson,
+} from "../../../../node/src/runtime/proofs/proof.ts";
 import { createProofs } from "../../../../node/src/runtime/proofs/proofs.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
 import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
 import { makeSalt, sha256Bytes, sha256Chain } from "../../../../node/src/storage/digest.ts";
-import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
-import { stateHashOf } from "../../../../node/src/store/stateHash.ts";
+import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
+import { stateHashFromProof } from "../../../../node/src/store/stateHash.ts";
 import { encodeWrites } from "../../../../node/src/store/writes.ts";
 import { raising, storeOptions } from "../../../support/raising.ts";
 import {
@@ -65,7 +69,7 @@ function node(isBuildingTree = () => false) {
   return {
     commit,
     raise,
-    of: async (key: string, check = () => {}) => written(await proofs.of(bytesOf(key), check)),
+    of: async (key: string, check = () => {}) => toProofJson(await proofs.of(toBytes(key), check)),
     stateHash: () => stateHash,
     async certify(hashed = stateHash, slots: readonly number[] = [0, 2]) {
       const checkpoint: Checkpoint = { ...checkpointOf(log, 30), stateHash: hashed };
@@ -86,8 +90,8 @@ const mark = { kind: "mark" } as const;
 
 /** A command that writes only this key. */
 function putting(key: string) {
-  const rest = { value: bytesOf("1"), lease: noBytes, salt: makeSalt() };
-  const write = { kind: "put", space: "data", key: bytesOf(key), ...rest } as const;
+  const rest = { value: toBytes("1"), lease: noBytes, salt: makeSalt() };
+  const write = { kind: "put", space: "data", key: toBytes(key), ...rest } as const;
   return { kind: "command", payload: encodeWrites([write], sha256Bytes) } as const;
 }
 
@@ -116,7 +120,7 @@ test("a proof is returned at once if nothing has changed since a certified mark"
     checkpoint: { stateHash: `0x${stateHash()}` },
     signatures: [{ slot: 0 }, { slot: 2 }],
   });
-  const shown = Buffer.from(stateHashOf(stateProofIn(proof), sha256Bytes) ?? "", "latin1");
+  const shown = Buffer.from(stateHashFromProof(fromProofJson(proof), sha256Bytes) ?? "", "latin1");
   expect(shown.toString("hex")).toBe(stateHash());
   expect((await of("none")).held).toBeNull();
 });

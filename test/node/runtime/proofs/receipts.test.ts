@@ -10,7 +10,7 @@ import { createCertificates } from "../../../../node/src/runtime/proofs/certific
 import { receiptSchema } from "../../../../node/src/runtime/proofs/receipt.ts";
 import { createReceipts } from "../../../../node/src/runtime/proofs/receipts.ts";
 import { makeSalt, sha256Bytes, sha256Tree } from "../../../../node/src/storage/digest.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { encodeWrites } from "../../../../node/src/store/writes.ts";
 import { plainPath, sha256 } from "../../../support/plainTree.ts";
 import {
@@ -260,8 +260,8 @@ test("a certified root that does not match the log throws instead of giving a re
 });
 
 test("an entry that reveals a lease is shown only to callers who may list leases", async () => {
-  const put = { kind: "put", space: "data", salt: makeSalt(), value: bytesOf("1") } as const;
-  const lock = { ...put, key: bytesOf("lock"), lease: bytesOf("\0\0\0\0\0\0\0\x07") };
+  const put = { kind: "put", space: "data", salt: makeSalt(), value: toBytes("1") } as const;
+  const lock = { ...put, key: toBytes("lock"), lease: toBytes("\0\0\0\0\0\0\0\x07") };
   const payload = encodeWrites([lock], sha256Bytes);
   const log = logOf(4, { 2: { kind: "command", payload } });
   const certificate = await certificateBy([0, 2], checkpointOf(log, 4));

@@ -1,31 +1,32 @@
 import { expect, test } from "vitest";
 import {
+  createSubtreeLookup,
   emptyFrontier,
-  pathOf,
-  subtreesOf,
+  inclusionPath,
 } from "../../../../node/src/consensus/checkpoints/merkle.ts";
-import { createSubtreeMemory } from "../../../../node/src/runtime/proofs/subtrees.ts";
+import { createSubtreeCache } from "../../../../node/src/runtime/proofs/subtrees.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { hashesOf, logOf } from "../../../support/signedCheckpoints.ts";
 
 const size = 1_000;
 const hashes = hashesOf(logOf(size));
 
-function askAll(memory: ReturnType<typeof createSubtreeMemory>): void {
+function askAll(memory: ReturnType<typeof createSubtreeCache>): void {
   const hashAt = (index: number) => hashes[index - 1] ?? expect.unreachable();
-  const subtreeAt = subtreesOf(emptyFrontier, hashAt, sha256Tree, memory.remember);
-  for (let index = 1; index <= size; index += 1) pathOf({ index, size }, subtreeAt, sha256Tree);
+  const subtreeAt = createSubtreeLookup(emptyFrontier, hashAt, sha256Tree, memory.remember);
+  for (let index = 1; index <= size; index += 1)
+    inclusionPath({ index, size }, subtreeAt, sha256Tree);
 }
 
 test("the cache holds at most one subtree for every sixteen entries", () => {
-  const memory = createSubtreeMemory();
+  const memory = createSubtreeCache();
   askAll(memory);
   expect(memory.size()).toBeGreaterThan(size / 32);
   expect(memory.size()).toBeLessThanOrEqual(size / 16);
 });
 
 test("the cache drops subtrees before the start of the log, and does not add them again", () => {
-  const memory = createSubtreeMemory();
+  const memory = createSubtreeCache();
   askAll(memory);
   memory.forget(size - 100);
   expect(memory.size()).toBeLessThanOrEqual(100 / 16);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
-  keepMandates,
-  type MandateLogged,
+  type MandateEvent,
+  trackMandates,
 } from "../../../../node/src/runtime/contract/mandates.ts";
 import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
 import { reportClusterChanges } from "../../../../node/src/runtime/report/clusterChanges.ts";
@@ -14,24 +14,24 @@ const tokens = [1, 2, 3];
 function begun(
   mandate: number,
   leader: number,
-  reason: MandateLogged["reason"],
+  reason: MandateEvent["reason"],
   voters: readonly number[] = [],
-): MandateLogged {
+): MandateEvent {
   const transaction = `0xa${mandate}`;
   return { mandate, leader, reason, voters, block: 1, timeMs: null, transaction, removed: null };
 }
 
 /** Shows the views to a new node, and returns what it reports. @param history null if logs cannot be read */
-async function follow(history: readonly MandateLogged[] | null, views: readonly ViewOptions[]) {
+async function follow(history: readonly MandateEvent[] | null, views: readonly ViewOptions[]) {
   const { log } = recordingLog();
   const names = createMemberNames();
   for (const id of [1n, 2n, 3n, 4n]) names.add(id, `node${id}`);
   let inForce = 0;
-  async function read(): Promise<readonly MandateLogged[]> {
+  async function read(): Promise<readonly MandateEvent[]> {
     if (history === null) throw new Error("logs are disabled");
     return history.filter(({ mandate }) => mandate <= inForce);
   }
-  const mandates = keepMandates(read, names, log);
+  const mandates = trackMandates(read, names, log);
   const elections = createElectionLog(log, () => 0);
   const namesSettled = () => Promise.resolve();
   const report = reportClusterChanges({ elections, names, namesSettled, mandates });

@@ -3,7 +3,7 @@ import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
-import { createLive } from "../../../../node/src/runtime/report/live.ts";
+import { createLiveReporter } from "../../../../node/src/runtime/report/live.ts";
 import { logOf, replicaIn, rosterIn } from "../../../support/signedCheckpoints.ts";
 
 const roster = rosterIn([0, 1, 2]);
@@ -27,7 +27,7 @@ function nodeAt(anchorIndex: number | null) {
   };
   const self = { bootKey: replicaOf(0).setup.self.bootKey, endpoint: null, version: "0" };
   const nodeState = { ...newNodeState({ ...self, startedMs: 0 }), member: member as Member };
-  const live = createLive({
+  const live = createLiveReporter({
     nodeState,
     nowMs: () => nowMs,
     wallMs: () => wallMs,
@@ -74,7 +74,12 @@ test("unanchored entries are those after the anchor, with the age of the first o
 test("a node that has just started reports null for everything that it does not know yet", () => {
   const self = { bootKey: replicaOf(0).setup.self.bootKey, endpoint: null, version: "0" };
   const nodeState = newNodeState({ ...self, startedMs: 0 });
-  const live = createLive({ nodeState, nowMs: () => 0, wallMs: () => 0, loopDelayMs: () => null });
+  const live = createLiveReporter({
+    nodeState,
+    nowMs: () => 0,
+    wallMs: () => 0,
+    loopDelayMs: () => null,
+  });
   expect(live()).toMatchObject({ members: null, contract: null, unanchored: null, mandates: [] });
   expect(live().health).toMatchObject({ ok: false });
 });

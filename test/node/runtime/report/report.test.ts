@@ -3,7 +3,7 @@ import type { Status } from "../../../../node/src/consensus/message.ts";
 import { type MemberId, mandate, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Leadership, Peer, Replica } from "../../../../node/src/consensus/state/replica.ts";
 import type { Member as Seat } from "../../../../node/src/consensus/state/roster.ts";
-import { rosterOf } from "../../../../node/src/consensus/state/roster.ts";
+import { createRoster } from "../../../../node/src/consensus/state/roster.ts";
 import { createContractStatus } from "../../../../node/src/runtime/contract/contractStatus.ts";
 import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
@@ -11,7 +11,7 @@ import { type NodeState, newNodeState } from "../../../../node/src/runtime/nodeS
 import type { ChainView, MemberRecord, Peers } from "../../../../node/src/runtime/ports.ts";
 import { createDamagedDisksLog } from "../../../../node/src/runtime/report/damagedDisks.ts";
 import { createDependencies } from "../../../../node/src/runtime/report/dependencies.ts";
-import { healthOf, statusOf } from "../../../../node/src/runtime/report/report.ts";
+import { getHealth, getNodeStatus } from "../../../../node/src/runtime/report/report.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import {
@@ -43,7 +43,7 @@ function viewWith(
 ): ChainView {
   const view = { ...(alone.view ?? expect.unreachable()), mandate: mandate(number) };
   const block = { number: 5n, hash: "0x", timestampMs: 0 };
-  const seen = { ...view, roster: rosterOf(members, sha256Chain) };
+  const seen = { ...view, roster: createRoster(members, sha256Chain) };
   return { view: seen, members, pending, owner: "0x", workloads: [], block };
 }
 
@@ -57,7 +57,7 @@ function stationWith(
   otherVersion: string | null = null,
 ): NodeState {
   const contractStatus = createContractStatus(addressIn(0));
-  for (const view of views) contractStatus.note(view, nowMs);
+  for (const view of views) contractStatus.record(view, nowMs);
   const names = createMemberNames();
   for (const { tokenId } of all) names.add(tokenId, `node${tokenId}`);
   const member: Partial<Member> = {
@@ -136,19 +136,19 @@ function hearing(replica: Replica, commitIndex: number): Replica {
 }
 
 const reasonOf = (nodeState: NodeState): string => {
-  const health = healthOf(nodeState, nowMs);
+  const health = getHealth(nodeState, nowMs);
   return health.ok ? "healthy" : health.reason;
 };
 
 test("the status names the endpoints that disagree about the chain, and none before it is known", () => {
   const nodeState = stationWith(alone, [viewWith(all)]);
-  expect(statusOf(nodeState, nowMs).chain.disagreeing).toEqual(["rpc 2 (127.0.0.1:8545)"]);
-  expect(statusOf({ ...nodeState, chain: null }, nowMs).chain.disagreeing).toEqual([]);
+  expect(getNodeStatus(nodeState, nowMs).chain.disagreeing).toEqual(["rpc 2 (127.0.0.1:8545)"]);
+  expect(getNodeStatus({ ...nodeState, chain: null }, nowMs).chain.disagreeing).toEqual([]);
 });
 
 test("status fields are null while unknown, also after a restart", () => {
   const self = { bootKey: selfSeat.bootKey, endpoint: "", version: "0", startedMs: 0 };
-  expect(statusOf(newNodeState(self), nowMs)).toMatchObject({
+  expect(getNodeStatus(newNodeState(self), nowMs)).toMatchObject({
     term: null,
     mandate: null,
     leader: null,
@@ -160,7 +160,7 @@ test("status fields are null while unknown, also after a restart", () => {
     chain: { id: null, contract: null, block: null, ageMs: null },
   });
   const indexes = (replica: Replica) => {
-    const status = statusOf(stationWith(replica, [viewWith(all)]), nowMs);
+    const status = getNodeStatus(stationWith(replica, [viewWith(all)]), nowMs);
     return [status.lastIndex, status.commitIndex, status.appliedIndex];
   };
   expect(indexes({ ...alone, commitIndex: 0 })).toEqual([10, null, null]);
@@ -169,21 +169,22 @@ test("status fields are null while unknown, also after a restart", () => {
 
 test("the reported term never decreases, even if an isolated leader sees an earlier one serving", () => {
   const promised = { term: term(5), leaderBootKey: selfSeat.bootKey };
-  const termIn = (replica: Replica) => statusOf(stationWith(replica, [viewWith(all)]), nowMs).term;
+  const termIn = (replica: Replica) =>
+    getNodeStatus(stationWith(replica, [viewWith(all)]), nowMs).term;
   expect(termIn(hearing(alone, 10))).toBe(2);
   expect(termIn({ ...hearing(alone, 10), promised })).toBe(5);
 });
 
 test("the lag counts entries that others have committed and this node lacks", () => {
   const lag = (replica: Replica) =>
-    statusOf(stationWith(replica, [viewWith(all)]), nowMs).lagEntries;
+    getNodeStatus(stationWith(replica, [viewWith(all)]), nowMs).lagEntries;
   expect(lag(alone)).toBeNull();
   expect(lag(hearing(alone, 1_234))).toBe(1_224);
   expect(lag(hearing(alone, 9))).toBe(0);
 });
 
 test("the status names the newest checkpoint and anchor, and null while there is none", async () => {
-  const plain = statusOf(stationWith(alone, [viewWith(all)]), nowMs);
+  const plain = getNodeStatus(stationWith(alone, [viewWith(all)]), nowMs);
   expect(plain).toMatchObject({ checkpoint: null, anchor: null });
   const certificate = await certificateBy([0, 1], checkpointOf(entries, 8));
   const certified = replicaIn({ entries, certificate, roster });
@@ -191,7 +192,7 @@ test("the status names the newest checkpoint and anchor, and null while there is
   const { logRoot, beginning } = certificate.checkpoint;
   const anchor = { beginning, index: 5, logRoot };
   const anchored = { ...seen, view: { ...seen.view, anchor } };
-  expect(statusOf(stationWith(certified, [anchored]), nowMs)).toMatchObject({
+  expect(getNodeStatus(stationWith(certified, [anchored]), nowMs)).toMatchObject({
     checkpoint: { index: 8, beginning },
     anchor: { index: 5 },
   });
@@ -199,15 +200,15 @@ test("the status names the newest checkpoint and anchor, and null while there is
 
 test("a member in touch with its leader is healthy and waits for nothing", () => {
   const nodeState = stationWith(hearing(alone, 10), [viewWith(all)]);
-  expect(healthOf(nodeState, nowMs)).toEqual({ ok: true });
-  expect(statusOf(nodeState, nowMs)).not.toHaveProperty("waitingFor");
-  expect(statusOf(nodeState, nowMs).role).toBe("follower");
+  expect(getHealth(nodeState, nowMs)).toEqual({ ok: true });
+  expect(getNodeStatus(nodeState, nowMs)).not.toHaveProperty("waitingFor");
+  expect(getNodeStatus(nodeState, nowMs).role).toBe("follower");
 });
 
 test("a pending node reports its lag, and is unhealthy", () => {
   const pending = viewWith(others, { pending: [recordOf(selfSeat)] });
   const nodeState = stationWith(hearing(alone, 14), [pending]);
-  const status = statusOf(nodeState, nowMs);
+  const status = getNodeStatus(nodeState, nowMs);
   expect(status).toMatchObject({ role: "pending", lagEntries: 4 });
   expect(status.waitingFor).toBe("the leader: it admits this member once it has caught up");
   expect(reasonOf(nodeState)).toMatch(
@@ -222,23 +223,23 @@ test("a removed member reports the mandate of its removal, and is unhealthy even
     viewWith(others, { number: 7 }),
   ]);
   const what = "nothing: this member was removed in mandate 7; start it again to register anew";
-  expect(statusOf(nodeState, nowMs)).toMatchObject({ role: "unregistered", waitingFor: what });
+  expect(getNodeStatus(nodeState, nowMs)).toMatchObject({ role: "unregistered", waitingFor: what });
   expect(reasonOf(nodeState)).toBe(`unregistered: it waits for ${what}`);
   const later = [viewWith(all), viewWith(others, { number: 7 }), viewWith(others, { number: 8 })];
-  expect(statusOf(stationWith(alone, later), nowMs).waitingFor).toBe(what);
+  expect(getNodeStatus(stationWith(alone, later), nowMs).waitingFor).toBe(what);
 });
 
 test("a revoked member reports that its wallet cannot register again", () => {
   const revoked = viewWith([recordOf(selfSeat, true), ...others]);
   const nodeState = stationWith(alone, [revoked, viewWith(others)]);
-  expect(statusOf(nodeState, nowMs).waitingFor).toBe(
+  expect(getNodeStatus(nodeState, nowMs).waitingFor).toBe(
     "nothing: this member was revoked, gone by mandate 2; its wallet cannot register again",
   );
 });
 
 test("a registration withdrawn before admission is reported as withdrawn", () => {
   const views = [viewWith(others, { pending: [recordOf(selfSeat)] }), viewWith(others)];
-  const { waitingFor } = statusOf(stationWith(alone, views), nowMs);
+  const { waitingFor } = getNodeStatus(stationWith(alone, views), nowMs);
   expect(waitingFor).toMatch(
     /this registration was withdrawn before it was admitted, in mandate 2; start/,
   );
@@ -246,7 +247,9 @@ test("a registration withdrawn before admission is reported as withdrawn", () =>
 
 test("a removed member that the contract lists again is no longer reported as removed", () => {
   const views = [viewWith(all), viewWith(others), viewWith(all)];
-  expect(statusOf(stationWith(hearing(alone, 10), views), nowMs)).not.toHaveProperty("waitingFor");
+  expect(getNodeStatus(stationWith(hearing(alone, 10), views), nowMs)).not.toHaveProperty(
+    "waitingFor",
+  );
 });
 
 test("a wallet that was never listed is unregistered, and reports what its registration waits for", () => {
@@ -260,7 +263,7 @@ test("a refused cold start names both indexes and what is missing between them",
   const rollback = { anchorIndex: 120, lastIndex: 10 };
   const leadership = { stage: "gathering", rollback } as unknown as Leadership;
   const nodeState = stationWith({ ...hearing(alone, 10), leadership }, [viewWith(all)]);
-  const { waitingFor } = statusOf(nodeState, nowMs);
+  const { waitingFor } = getNodeStatus(nodeState, nowMs);
   expect(waitingFor).toBe(
     "an operator: all logs that answered end 110 entries before the anchor at index 120 on the " +
       "chain, the longest at index 10: a rollback; bring back a disk that holds it",
@@ -294,7 +297,7 @@ test("a node whose cold start waits for damaged disks names them and the remedy,
   const replica = { ...restarted, peers, damage: { id: "a".repeat(16), isAccepted: false } };
   const nodeState = stationWith(replica, [viewWith(all)]);
 
-  const { waitingFor } = statusOf(nodeState, nowMs);
+  const { waitingFor } = getNodeStatus(nodeState, nowMs);
   expect(waitingFor).toMatch(/^an operator: data was lost on .* ACCEPT_DATA_LOSS=a{16},b{16}$/);
   expect(reasonOf(nodeState)).toContain(waitingFor);
   const { log, lines } = recordingLog();
@@ -306,7 +309,7 @@ test("a node whose cold start waits for damaged disks names them and the remedy,
   ]);
 
   const withOneDamaged = stationWith({ ...replica, damage: null }, [viewWith(all)]);
-  expect(statusOf(withOneDamaged, nowMs).waitingFor).toBeUndefined();
+  expect(getNodeStatus(withOneDamaged, nowMs).waitingFor).toBeUndefined();
 });
 
 test("a member that waits for the leader of a cold start names it", () => {
@@ -319,7 +322,7 @@ test("a member that waits for the leader of a cold start names it", () => {
   const following = { ...(hearing(alone, 10).following ?? expect.unreachable()), active: false };
   const replica = { ...restarted, following: { ...following, mandate: view.mandate } };
 
-  expect(statusOf(stationWith(replica, [cold]), nowMs).waitingFor).toMatch(
+  expect(getNodeStatus(stationWith(replica, [cold]), nowMs).waitingFor).toMatch(
     /^node2 \(.*\): it leads the cold start, .* check \/health there$/,
   );
 });
@@ -327,7 +330,7 @@ test("a member that waits for the leader of a cold start names it", () => {
 test("a node reports the members that it waits for after an outage, and the remedy", () => {
   const waitingFor = (replica: Replica, view = viewWith(all)) => {
     const nodeState = stationWith(replica, [view]);
-    const { waitingFor: told } = statusOf(nodeState, nowMs);
+    const { waitingFor: told } = getNodeStatus(nodeState, nowMs);
     const added = told === undefined ? "" : `; it waits for ${told}`;
     expect(reasonOf(nodeState)).toBe(`no active leader is known${added}`);
     return told;
@@ -375,20 +378,20 @@ test("a node without a leader reports a member that uses another protocol versio
   const said = "version 5, expected 6";
   const nodeState = stationWith(alone, [viewWith(all)], said);
   const reason = expect.stringContaining(
-    `and for all members to run the same release: one speaks another version of their messages (${said})`,
+    `and for all members to run the same release: one uses another version of the peer protocol (${said})`,
   );
-  expect(statusOf(nodeState, nowMs)).toMatchObject({ waitingFor: reason });
-  expect(healthOf(nodeState, nowMs)).toEqual({ ok: false, reason });
+  expect(getNodeStatus(nodeState, nowMs)).toMatchObject({ waitingFor: reason });
+  expect(getHealth(nodeState, nowMs)).toEqual({ ok: false, reason });
 });
 
 test("the status has the names of this node and of the leader, and the id of its own token", () => {
-  expect(statusOf(stationWith(hearing(alone, 10), [viewWith(all)]), nowMs)).toMatchObject({
+  expect(getNodeStatus(stationWith(hearing(alone, 10), [viewWith(all)]), nowMs)).toMatchObject({
     node: { name: "node1", tokenId: "1" },
     leader: { name: "node2" },
   });
   const pending = viewWith(others, { pending: [recordOf(selfSeat)] });
-  expect(statusOf(stationWith(alone, [pending]), nowMs).node.name).toBe("node1");
-  const unlisted = statusOf(stationWith(alone, [viewWith(others)]), nowMs);
+  expect(getNodeStatus(stationWith(alone, [pending]), nowMs).node.name).toBe("node1");
+  const unlisted = getNodeStatus(stationWith(alone, [viewWith(others)]), nowMs);
   expect(unlisted.node).toMatchObject({ name: null, tokenId: null });
 });
 
@@ -396,10 +399,10 @@ test("a node without a leader or the chain reports that the election waits for t
   const chainProblem = "the chain cannot be reached: connection refused";
   const survivor = stationWith(outage("normal", [[1, "normal"]]), [viewWith(all)]);
   const waitingFor = `the chain: the election of a leader needs it, but ${chainProblem}`;
-  expect(statusOf({ ...survivor, chainProblem }, nowMs).waitingFor).toBe(waitingFor);
+  expect(getNodeStatus({ ...survivor, chainProblem }, nowMs).waitingFor).toBe(waitingFor);
   expect(reasonOf({ ...survivor, chainProblem })).toContain(`it waits for ${waitingFor}`);
   const follower = stationWith(hearing(alone, 10), [viewWith(all)]);
-  expect(statusOf({ ...follower, chainProblem }, nowMs)).not.toHaveProperty("waitingFor");
+  expect(getNodeStatus({ ...follower, chainProblem }, nowMs)).not.toHaveProperty("waitingFor");
 });
 
 test("a member that has rejoined is recovering and unhealthy until it has applied its log", () => {
@@ -407,14 +410,14 @@ test("a member that has rejoined is recovering and unhealthy until it has applie
   const member = { ...(rejoined.member ?? expect.unreachable()), isCaughtUp: () => false };
   const applying = { ...rejoined, member };
   expect(reasonOf(applying)).toBe("recovering: this boot has not applied its log yet");
-  expect(statusOf(applying, nowMs).role).toBe("recovering");
-  expect(statusOf(rejoined, nowMs).role).toBe("follower");
+  expect(getNodeStatus(applying, nowMs).role).toBe("recovering");
+  expect(getNodeStatus(rejoined, nowMs).role).toBe("follower");
 });
 
 test("a member is unhealthy while it fetches or reads the leader's snapshot", () => {
   const follower = hearing(alone, 10);
   const healthWith = (change: object) =>
-    healthOf(stationWith({ ...follower, ...change }, [viewWith(all)]), nowMs);
+    getHealth(stationWith({ ...follower, ...change }, [viewWith(all)]), nowMs);
   const [ahead, applied] = [1, 0].map((by) => ({ at: { index: follower.commitIndex + by } }));
   expect(healthWith({ incoming: ahead, snapshot: applied })).toEqual({
     ok: false,
@@ -429,7 +432,7 @@ test("a member is unhealthy while it fetches or reads the leader's snapshot", ()
 
 test("a member whose disk completes no write is unhealthy, though no write has failed", () => {
   const diskWaitMs = 7 * alone.setup.suspectAfterMs;
-  expect(healthOf(stationWith({ ...alone, diskWaitMs }, [viewWith(all)]), nowMs)).toEqual({
+  expect(getHealth(stationWith({ ...alone, diskWaitMs }, [viewWith(all)]), nowMs)).toEqual({
     ok: false,
     reason: `the disk has completed no write for ${diskWaitMs / 1_000} s`,
   });

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { type Mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { createVersionRaiser } from "../../../../node/src/runtime/state/clusterVersion.ts";
 import {
-  clusterVersionIn,
-  raiseRequest,
+  encodeRaiseVersion,
+  readClusterVersion,
 } from "../../../../node/src/stateMachine/clusterVersion.ts";
-import { lookupIn } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { createLookup } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { payloadOf, storeOptions } from "../../../support/raising.ts";
 import { a, b, c } from "../../consensus/boots.ts";
@@ -28,7 +28,8 @@ test("5.10 the cluster version is raised once every member reports support for t
   const raiser = createVersionRaiser({
     replica: () => replica,
     replicated: () => ({
-      read: (read) => read(machine.store(), machine.committed(), lookupIn(machine.store(), 1e9)),
+      read: (read) =>
+        read(machine.store(), machine.committed(), createLookup(machine.store(), 1e9)),
     }),
     nowMs: () => nowMs,
     propose: (request) => void asked.push(request),
@@ -49,12 +50,12 @@ test("5.10 the cluster version is raised once every member reports support for t
   replica = whole;
   hearVersion(c, 2);
   raiser.sweep(leading);
-  expect(asked).toEqual([raiseRequest(2)]);
+  expect(asked).toEqual([encodeRaiseVersion(2)]);
 
   const place = { index: 1, term: term(1), timeMs: 0 };
   const payload = payloadOf(machine.propose(asked[0] ?? expect.unreachable(), place));
   machine.apply({ ...place, payload });
-  expect(clusterVersionIn(machine.store())).toBe(2);
+  expect(readClusterVersion(machine.store())).toBe(2);
   hearVersion(c, 2);
   raiser.sweep({ ...leading, isSelf: false });
   expect(asked).toHaveLength(1);

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { createDiskRoom } from "../../../../node/src/runtime/state/diskRoom.ts";
+import { createDiskSpaceMonitor } from "../../../../node/src/runtime/state/diskRoom.ts";
 import { bootOf } from "../../consensus/support.ts";
 import { notingLog } from "../../storage/sample.ts";
 
@@ -8,7 +8,7 @@ function start(own: boolean, others: (boolean | null)[]) {
   let nowMs = 0;
   const boots = others.map((_, slot) => bootOf(slot));
   const hasOwnRoom = vi.fn(async () => own);
-  const room = createDiskRoom({
+  const room = createDiskSpaceMonitor({
     others: () => boots,
     hasOwnRoom,
     hasRoom: async (boot) => others[boots.indexOf(boot)] ?? null,

@@ -13,16 +13,16 @@ import {
   createStateMachine,
   type StateMachine,
 } from "../../../../node/src/stateMachine/stateMachine.ts";
-import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
+import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
 import { visitKeys } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import type { Moment, Store } from "../../../../node/src/store/store.ts";
 import { payloadOf, storeOptions } from "../../../support/raising.ts";
 
-const options = { ...storeOptions, makeSalt: () => bytesOf("s".repeat(16)) };
+const options = { ...storeOptions, makeSalt: () => toBytes("s".repeat(16)) };
 const keyCount = 5_000;
 const lease = 7n;
-const keyAt = (number: number) => bytesOf(`k${String(number).padStart(5, "0")}`);
+const keyAt = (number: number) => toBytes(`k${String(number).padStart(5, "0")}`);
 
 function requestOf<Value>(service: string, message: Message<Value>, value: Partial<Value>) {
   const command = encodeText(message, create(message, value));
@@ -42,7 +42,7 @@ const deletion = (from: number, to: number, prev_kv = false) => ({
   }),
 });
 const revocation = requestOf("lease-revoke", schema.leaseRevokeRequest, { ID: lease });
-const large = { key: bytesOf("large"), value: bytesOf("v".repeat(100_000)) };
+const large = { key: toBytes("large"), value: toBytes("v".repeat(100_000)) };
 const readLarge = { request_range: create(schema.rangeRequest, { key: large.key }) };
 /** Deletes keys, and is refused afterwards, because its answer is too large. */
 const tooMuchRead = (from: number, to: number) =>
@@ -77,7 +77,7 @@ function restored(): StateMachine {
 
 function keysIn({ data }: Store, at: Moment): number {
   let count = 0;
-  visitKeys(data, startingWith(bytesOf("k")), at.data, () => {
+  visitKeys(data, prefixInterval(toBytes("k")), at.data, () => {
     count += 1;
     return true;
   });
@@ -141,7 +141,7 @@ test("a large deletion takes many turns, in which readers see all of its keys", 
   for (; entry === null; entry = turn(1, request)) {
     turns += 1;
     expect(keysIn(machine.store(), machine.committed())).toBe(keyCount);
-    expect(machine.foresee([], keysIn)).toBe(keyCount);
+    expect(machine.readWithEntries([], keysIn)).toBe(keyCount);
   }
   expect(turns).toBeGreaterThan(3);
 
@@ -149,7 +149,7 @@ test("a large deletion takes many turns, in which readers see all of its keys", 
   const steps = follower.applyInSteps(entry);
   let stepCount = 0;
   for (; steps.next().done !== true; stepCount += 1) {
-    expect(follower.foresee([entry], keysIn)).toBe(keyCount);
+    expect(follower.readWithEntries([entry], keysIn)).toBe(keyCount);
   }
   expect(stepCount).toBeGreaterThan(3);
   expect(keysIn(follower.store(), follower.committed())).toBe(0);

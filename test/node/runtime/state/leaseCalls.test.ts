@@ -3,11 +3,11 @@ import fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
-import type { Read } from "../../../../node/src/runtime/service.ts";
+import type { StoreReader } from "../../../../node/src/runtime/service.ts";
 import { withLeaseCalls } from "../../../../node/src/runtime/state/leaseCalls.ts";
 import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
-import { lookupIn, withOutside } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { createLookup, withExternalAuth } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
@@ -15,8 +15,8 @@ import {
   type CommandEntry,
   createStateMachine,
 } from "../../../../node/src/stateMachine/stateMachine.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
-import { bytesIn } from "../../../../node/src/store/codec.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
+import { encodeLatin1 } from "../../../../node/src/store/codec.ts";
 import { storeOptions } from "../../../support/raising.ts";
 import { a } from "../../consensus/boots.ts";
 
@@ -47,10 +47,10 @@ function startLeader(world: World) {
   const machine = createStateMachine({ ...storeOptions, ...outside, leaseTimes: clock });
   for (const entry of world.log) machine.apply(entry);
 
-  function read<Value>(reading: Read<Value>): Value {
+  function read<Value>(reading: StoreReader<Value>): Value {
     counts.reads += 1;
     const [store, at] = [machine.store(), machine.committed()];
-    return reading(store, at, withOutside(lookupIn(store, at.system), outside));
+    return reading(store, at, withExternalAuth(createLookup(store, at.system), outside));
   }
 
   function requireQuorum(): void {
@@ -92,12 +92,12 @@ function startLeader(world: World) {
     async keepAlive(ID: bigint): Promise<number> {
       const command = encodeText(schema.leaseKeepAliveRequest, { ID });
       const { result } = await execute(requestOf("lease-keep-alive", command));
-      return decode(schema.leaseKeepAliveResponse, bytesIn(result)).TTL;
+      return decode(schema.leaseKeepAliveResponse, encodeLatin1(result)).TTL;
     },
     async timeToLive(ID: bigint, caller: string | null = "root") {
       const command = encodeText(schema.leaseTimeToLiveRequest, { ID, keys: true });
       const { result } = await execute(requestOf("lease-time-to-live", command, caller));
-      return decode(schema.leaseTimeToLiveResponse, bytesIn(result));
+      return decode(schema.leaseTimeToLiveResponse, encodeLatin1(result));
     },
     pass(seconds: number): void {
       for (let passed = 0; passed < seconds; passed += 1) {
@@ -112,7 +112,7 @@ function startLeader(world: World) {
 function putOn(lease: bigint, keys: readonly string[]): Request {
   const success = keys.map((key) =>
     create(schema.requestOp, {
-      request_put: create(schema.putRequest, { key: bytesOf(key), lease }),
+      request_put: create(schema.putRequest, { key: toBytes(key), lease }),
     }),
   );
   return requestOf("txn", encodeText(schema.txnRequest, create(schema.txnRequest, { success })));

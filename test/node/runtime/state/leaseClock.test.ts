@@ -5,10 +5,10 @@ import {
   type MemberId,
   term,
 } from "../../../../node/src/consensus/state/ids.ts";
-import type { Serving } from "../../../../node/src/runtime/calls/leading.ts";
+import type { ServingLeader } from "../../../../node/src/runtime/calls/leading.ts";
 import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
-import { lookupIn } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { createLookup } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import {
   leaseGrantRequest,
   leaseKeepAliveRequest,
@@ -23,7 +23,7 @@ import { payloadOf, storeOptions } from "../../../support/raising.ts";
 const ID = 7n;
 const TTL = 10;
 
-function leadingIn(inTerm: number): Serving {
+function leadingIn(inTerm: number): ServingLeader {
   const boot = { member: "0x1" as MemberId, bootKey: bootKey("1".repeat(64)) };
   return { ...boot, term: term(inTerm), mandate: inTerm as Mandate, isSelf: true };
 }
@@ -35,7 +35,8 @@ function leader() {
   const asked: Uint8Array[] = [];
   const clock = createLeaseClock({
     replicated: () => ({
-      read: (read) => read(machine.store(), machine.committed(), lookupIn(machine.store(), 1e9)),
+      read: (read) =>
+        read(machine.store(), machine.committed(), createLookup(machine.store(), 1e9)),
     }),
     isTermApplied: () => true,
     nowMs: () => seconds * 1_000,

@@ -4,7 +4,7 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
-import { lookupIn } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { createLookup } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
@@ -12,7 +12,7 @@ import {
   type CommandEntry,
   createStateMachine,
 } from "../../../../node/src/stateMachine/stateMachine.ts";
-import { bytesIn } from "../../../../node/src/store/codec.ts";
+import { encodeLatin1 } from "../../../../node/src/store/codec.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { encodeWrites } from "../../../../node/src/store/writes.ts";
 import { payloadOf, storeOptions } from "../../../support/raising.ts";
@@ -33,7 +33,7 @@ function createCluster() {
       replicated: () => ({
         read(read) {
           const [store, at] = [machine.store(), machine.committed()];
-          return read(store, at, lookupIn(store, at.system));
+          return read(store, at, createLookup(store, at.system));
         },
       }),
       isTermApplied: () => state.isTermApplied,
@@ -72,7 +72,7 @@ function createCluster() {
       const request = create(schema.leaseTimeToLiveRequest, { ID });
       const command = encodeText(schema.leaseTimeToLiveRequest, request);
       const result = send("etcd/lease-time-to-live", command);
-      return decode(schema.leaseTimeToLiveResponse, bytesIn(result)).TTL;
+      return decode(schema.leaseTimeToLiveResponse, encodeLatin1(result)).TTL;
     },
     pass(seconds: number): void {
       for (let passed = 0; passed < seconds; passed += 1) {

@@ -7,8 +7,8 @@ import {
   type StateMachine,
 } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { makeSalt, sha256Bytes } from "../../../../node/src/storage/digest.ts";
-import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
-import { stateHashOf } from "../../../../node/src/store/stateHash.ts";
+import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
+import { stateHashFromProof } from "../../../../node/src/store/stateHash.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { encodeWrites, type Write } from "../../../../node/src/store/writes.ts";
 import { storeOptions } from "../../../support/raising.ts";
@@ -17,12 +17,12 @@ import { storeOptions } from "../../../support/raising.ts";
 const keyCount = 5_000;
 
 function put(number: number): Write {
-  const key = bytesOf(`key ${number}`);
+  const key = toBytes(`key ${number}`);
   return { kind: "put", space: "data", key, value: key, lease: noBytes, salt: makeSalt() };
 }
 
 function remove(number: number): Write {
-  const [from, to] = [bytesOf(`key ${number}`), bytesOf(`key ${number}\0`)];
+  const [from, to] = [toBytes(`key ${number}`), toBytes(`key ${number}\0`)];
   return { kind: "delete", space: "data", from, to };
 }
 
@@ -73,14 +73,14 @@ test("a restored state is usable before its tree is built, and proofs wait for t
   apply([put(1), remove(2), put(keyCount)]);
   expect(machine.committed()).toEqual(source.committed());
   expect(marks.isBuildingTree()).toBe(true);
-  expect(marks.prove(bytesOf("key 2"))).toBeNull();
+  expect(marks.prove(toBytes("key 2"))).toBeNull();
 
   // No mark follows, and the tree covers the state as it was restored.
   await built();
-  const { stateHash, proof } = marks.prove(bytesOf("key 2")) ?? expect.fail();
+  const { stateHash, proof } = marks.prove(toBytes("key 2")) ?? expect.fail();
   expect(stateHash).toBe(restoredHash);
   expect(proof.held?.value).toBe("key 2");
-  expect(Buffer.from(stateHashOf(proof, sha256Bytes) ?? "", "latin1").toString("hex")).toBe(
+  expect(Buffer.from(stateHashFromProof(proof, sha256Bytes) ?? "", "latin1").toString("hex")).toBe(
     stateHash,
   );
 });
@@ -124,5 +124,5 @@ test("a second restore cancels the building of the first tree, and the marks tha
   await built();
   // One tree takes four hashes for each leaf, and about 1.44 for the branches.
   expect((hashCount() - before) / keyCount).toBeLessThan(5.6);
-  expect(marks.prove(bytesOf("key 7"))?.stateHash).toBe(hashOf(source));
+  expect(marks.prove(toBytes("key 7"))?.stateHash).toBe(hashOf(source));
 });

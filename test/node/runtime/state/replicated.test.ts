@@ -238,6 +238,6 @@ test("a member is overloaded while over 64 MiB of entries wait for a snapshot to
   const reading = reader.replicated.restore(snapshot);
   expect(commitLarge(reader)).toEqual([false, false, false, false, true]);
   await reading;
-  await expect.poll(reader.replicated.isWhole).toBe(true);
+  await expect.poll(reader.replicated.isFullyApplied).toBe(true);
   expect(reader.replicated.isOverloaded()).toBe(false);
 });

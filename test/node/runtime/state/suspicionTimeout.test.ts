@@ -4,9 +4,9 @@ import type { Replica, Setup } from "../../../../node/src/consensus/state/replic
 import { step } from "../../../../node/src/consensus/step.ts";
 import { createSuspicionTimeout } from "../../../../node/src/runtime/state/suspicionTimeout.ts";
 import { suspectAfterKey } from "../../../../node/src/stateMachine/suspicionTimeout.ts";
-import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
+import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { put } from "../../../../node/src/store/keyspace.ts";
-import { emptyStore, momentOf } from "../../../../node/src/store/store.ts";
+import { currentMoment, emptyStore } from "../../../../node/src/store/store.ts";
 import { a, b } from "../../consensus/boots.ts";
 import { registered, rosterOfBoots, setupOf, viewOf } from "../../consensus/support.ts";
 
@@ -17,16 +17,16 @@ function createReplica(changes: Partial<Setup>) {
   const patience = createSuspicionTimeout({
     setup,
     replica: () => replica,
-    replicated: { read: (read) => read(store, momentOf(store), () => null) },
+    replicated: { read: (read) => read(store, currentMoment(store), () => null) },
     input: (input) => {
       replica = step(replica, input).replica;
     },
   });
   return {
     decide(value: string | null) {
-      const written = { key: bytesOf(suspectAfterKey), lease: noBytes, salt: noBytes };
+      const written = { key: toBytes(suspectAfterKey), lease: noBytes, salt: noBytes };
       if (value !== null) {
-        put(store.data, { ...written, value: bytesOf(value) }, store.data.revision + 1);
+        put(store.data, { ...written, value: toBytes(value) }, store.data.revision + 1);
       }
       patience.sweep();
       return replica.setup.suspectAfterMs;

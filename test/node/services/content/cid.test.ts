@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { cidOf } from "../../../../node/src/services/content/cid.ts";
+import { computeCid } from "../../../../node/src/services/content/cid.ts";
 
 /** The CIDs that another program gives: js-ipfs 0.18, with `ipfs add --cid-version=1`. */
 test.each([
@@ -9,7 +9,7 @@ test.each([
   ["174", 45_613_056, "bafybeidpjt6rtujnxhaspxtbg2qw3i3tsvnihxztvm4cvmhf3hy4qwrh5a"],
   ["a tree of trees", 45_613_057, "bafybeif6zafpiafna5ldttpdnfyhfbegqpskllavtlyihriumxqxmyrj3a"],
 ])("the CID of %s is that of `ipfs add --cid-version=1`", async (_, bytes, expected) => {
-  expect(await cidOf(Buffer.alloc(bytes, "attested "))).toBe(expected);
+  expect(await computeCid(Buffer.alloc(bytes, "attested "))).toBe(expected);
 });
 
 test("computing a large file's CID yields to the event loop", async () => {
@@ -17,7 +17,7 @@ test("computing a large file's CID yields to the event loop", async () => {
   const counting = setInterval(() => {
     turns += 1;
   });
-  await cidOf(Buffer.alloc(40_000_000));
+  await computeCid(Buffer.alloc(40_000_000));
   clearInterval(counting);
   expect(turns).toBeGreaterThan(5);
 });

@@ -1,12 +1,12 @@
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { keysThatAre } from "../../../../node/src/framework/command.ts";
+import { listKeysWithOption } from "../../../../node/src/framework/command.ts";
 import { service, table, value, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
-import { cidOf } from "../../../../node/src/services/content/cid.ts";
-import { filesIn } from "../../../../node/src/services/content/files.ts";
+import { computeCid } from "../../../../node/src/services/content/cid.ts";
+import { createDiskFileStore } from "../../../../node/src/services/content/files.ts";
 import { content } from "../../../../node/src/services/content/index.ts";
 import { signUpload } from "../../../../node/src/services/content/uploaders.ts";
 import { addressOf } from "../../../../node/src/services/signed.ts";
@@ -108,7 +108,7 @@ test("a file that the host has replaced is not served", async () => {
 });
 
 test("a table row cannot point outside the content folder", async () => {
-  expect(keysThatAre("guarded", [content]).map(({ from }) => String(from))).toContain(
+  expect(listKeysWithOption("guarded", [content]).map(({ from }) => String(from))).toContain(
     "dstack-cluster/content/files/",
   );
   const { folder } = at(a);
@@ -117,7 +117,7 @@ test("a table row cannot point outside the content folder", async () => {
   await writeFile(outside, "kept");
   expect(cluster.call("POST /smuggled", { body: { name: "../precious" } }).status).toBe(204);
   await tend(a);
-  await expect(filesIn(folder).forget("../precious")).rejects.toThrow("expected a CID");
+  await expect(createDiskFileStore(folder).delete("../precious")).rejects.toThrow("expected a CID");
   expect(await readFile(outside, "utf8")).toBe("kept");
   await rm(outside);
 });
@@ -128,7 +128,7 @@ test("workers upload results with a signature, and anyone can read by CID, while
   const upload = async (query: string, body = "a result") =>
     (await app.request(`/api/v1/content?${query}`, { method: "POST", body })).status;
   const key = `0x${"a7".repeat(32)}`;
-  const cid = await cidOf(Buffer.from("a result"));
+  const cid = await computeCid(Buffer.from("a result"));
   const signed = signUpload(key, cluster.cluster, cid);
   expect(await upload("")).toBe(401);
   expect(await upload(signed)).toBe(401);
@@ -144,7 +144,7 @@ test("workers upload results with a signature, and anyone can read by CID, while
   // Half of the space is reserved for callers with the permission.
   cluster.call("POST /strangers", { body: 2 * 1_024 ** 3 });
   const more = "one more result";
-  const another = signUpload(key, cluster.cluster, await cidOf(Buffer.from(more)));
+  const another = signUpload(key, cluster.cluster, await computeCid(Buffer.from(more)));
   expect(await upload(another, more)).toBe(413);
   const { status } = (await raw("POST /api/v1/content").run(uploadOf(more), at(a))) as Response;
   expect(status).toBe(200);
@@ -168,7 +168,7 @@ test("an upload over the quota is refused with 413 and is not left on disk", asy
   // Even the smallest file takes as much space as a block.
   cluster.call("POST /taken", { body: fullBytes - 262_143 });
   await expect(give(a, bytes)).rejects.toThrow("413 content.full");
-  expect(await filesIn(at(a).folder).has(await cidOf(bytes))).toBe(false);
+  expect(await createDiskFileStore(at(a).folder).has(await computeCid(bytes))).toBe(false);
   cluster.call("POST /taken", { body: fullBytes - 262_144 });
   const { cid } = await give(a, bytes);
   // A file that is stored already takes no more space.
@@ -217,13 +217,13 @@ test("an expired file stays known until each holder has deleted it", async () =>
   const before = inMemory([content], Date.now() - 40 * dayMs);
   const there = (member: string) =>
     before.at(content, member, () => expect.unreachable("no chain"));
-  const cid = await cidOf(Buffer.from("for a month"));
+  const cid = await computeCid(Buffer.from("for a month"));
   const reports = {
     given: { report: "given", schema: z.any() },
     held: { report: "held", schema: z.any() },
   };
   for (const member of [a, b])
-    await filesIn(there(member).folder).write(cid, [Buffer.from("for a month")]);
+    await createDiskFileStore(there(member).folder).write(cid, [Buffer.from("for a month")]);
   before.report(reports.given, { cid, bytes: 11, copies: 2, seconds: 30 * 86_400 }, [a]);
   before.report(reports.held, { cid, isHeld: true }, [b]);
   await before.advance(40 * dayMs);
@@ -232,9 +232,9 @@ test("an expired file stays known until each holder has deleted it", async () =>
     content.daemons.get("tending")?.({ ...there(member), signal: AbortSignal.abort() });
   for (const member of [c, a, a]) await expect(tendThere(member)).rejects.toThrow("aborted");
   expect(known()).toMatchObject([{ cid, holders: [b] }]);
-  expect(await filesIn(there(a).folder).has(cid)).toBe(false);
+  expect(await createDiskFileStore(there(a).folder).has(cid)).toBe(false);
   await expect(tendThere(b)).rejects.toThrow("aborted");
-  expect(await filesIn(there(b).folder).has(cid)).toBe(false);
+  expect(await createDiskFileStore(there(b).folder).has(cid)).toBe(false);
   expect(known()).toEqual([]);
 });
 
@@ -263,14 +263,14 @@ test("a member deletes no file because of its wall clock, or before its time is 
   const cluster = inMemory([content], Date.now() - 2 * 86_400_000);
   const at = cluster.at(content, a, () => expect.unreachable("no chain"));
   const bytes = Buffer.from("for a day");
-  const cid = await cidOf(bytes);
-  await filesIn(at.folder).write(cid, [bytes]);
+  const cid = await computeCid(bytes);
+  await createDiskFileStore(at.folder).write(cid, [bytes]);
   const given = { report: "given", schema: z.any() };
   cluster.report(given, { cid, bytes: bytes.length, copies: 1, seconds: 86_400 }, [a]);
   async function isKeptBy(member: typeof at): Promise<boolean> {
     const tending = content.daemons.get("tending")?.({ ...member, signal: AbortSignal.abort() });
     await expect(tending).rejects.toThrow("aborted");
-    return filesIn(at.folder).has(cid);
+    return createDiskFileStore(at.folder).has(cid);
   }
   expect(await isKeptBy(at)).toBe(true);
   await cluster.advance(86_400_000);

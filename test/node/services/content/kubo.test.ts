@@ -1,9 +1,9 @@
 import { createServer } from "node:http";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { cidOf } from "../../../../node/src/services/content/cid.ts";
+import { computeCid } from "../../../../node/src/services/content/cid.ts";
 import { contentIn } from "../../../../node/src/services/content/index.ts";
-import { filesAt } from "../../../../node/src/services/content/kubo.ts";
+import { createKuboFileStore } from "../../../../node/src/services/content/kubo.ts";
 import { partBytes } from "../../../../node/src/services/content/parts.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { listenLocally } from "../../../support/servers.ts";
@@ -27,16 +27,16 @@ function appAtOneMember() {
 }
 
 test("a Kubo node stores files under the same CIDs as the cluster", async () => {
-  const files = filesAt(kubo.url);
+  const files = createKuboFileStore(kubo.url);
   // If the last part is full, the next one is requested beyond the file's end.
   const bytes = Buffer.alloc(2 * partBytes, "pinned ");
-  const cid = await cidOf(bytes);
+  const cid = await computeCid(bytes);
   expect(await files.part(cid, 0)).toBe(null);
   await files.write(cid, [bytes.subarray(0, 7), bytes.subarray(7)]);
   expect(await files.has(cid)).toBe(true);
   expect(Buffer.from((await files.part(cid, partBytes)) ?? []).equals(bytes.subarray(partBytes)));
   expect(await files.part(cid, 2 * partBytes)).toHaveLength(0);
-  await files.forget(cid);
+  await files.delete(cid);
   expect(kubo.pinned.size).toBe(0);
   expect(await files.has(cid)).toBe(false);
   const added = kubo.asked.find((each) => each.startsWith("add"));
@@ -45,8 +45,8 @@ test("a Kubo node stores files under the same CIDs as the cluster", async () => 
 });
 
 test("a write fails if the Kubo node computes another CID", async () => {
-  const cid = await cidOf(Buffer.from("one"));
-  await expect(filesAt(kubo.url).write(cid, [Buffer.from("two")])).rejects.toThrow(
+  const cid = await computeCid(Buffer.from("one"));
+  await expect(createKuboFileStore(kubo.url).write(cid, [Buffer.from("two")])).rejects.toThrow(
     `the Kubo node of IPFS_API_URL has not kept ${cid}`,
   );
 });
@@ -56,16 +56,18 @@ test("requests to a Kubo node use the login in its URL", async () => {
     response.writeHead(headers.authorization === `Basic ${btoa("ann:p@ss")}` ? 200 : 403).end(),
   );
   const port = await listenLocally(server);
-  const cid = await cidOf(Buffer.from("one"));
-  expect(await filesAt(`http://ann:p%40ss@127.0.0.1:${port}`).has(cid)).toBe(true);
-  await expect(filesAt(`http://127.0.0.1:${port}`).has(cid)).rejects.toThrow("it answers 403");
+  const cid = await computeCid(Buffer.from("one"));
+  expect(await createKuboFileStore(`http://ann:p%40ss@127.0.0.1:${port}`).has(cid)).toBe(true);
+  await expect(createKuboFileStore(`http://127.0.0.1:${port}`).has(cid)).rejects.toThrow(
+    "it answers 403",
+  );
 });
 
 test("a part that is longer than requested counts as missing", async () => {
   const server = createServer((_, response) => response.end(Buffer.alloc(partBytes + 1)));
   const port = await listenLocally(server);
-  const cid = await cidOf(Buffer.alloc(partBytes + 1));
-  expect(await filesAt(`http://127.0.0.1:${port}`).part(cid, 0)).toBe(null);
+  const cid = await computeCid(Buffer.alloc(partBytes + 1));
+  expect(await createKuboFileStore(`http://127.0.0.1:${port}`).part(cid, 0)).toBe(null);
 });
 
 test("members store files in Kubo, and verify everything that it returns", async () => {
@@ -96,7 +98,7 @@ test("requests return 503 while the Kubo node is unreachable", async () => {
     expect(await answer.json()).toMatchObject({
       code: "content.away",
       detail: expect.stringContaining(
-        "the Kubo node of IPFS_API_URL is away: connect ECONNREFUSED",
+        "the Kubo node of IPFS_API_URL is unreachable: connect ECONNREFUSED",
       ),
     });
   }

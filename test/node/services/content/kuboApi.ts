@@ -2,7 +2,7 @@
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
-import { cidOf } from "../../../../node/src/services/content/cid.ts";
+import { computeCid } from "../../../../node/src/services/content/cid.ts";
 
 export type KuboApi = {
   readonly url: string;
@@ -23,7 +23,7 @@ export async function startKuboApi(port = 0): Promise<KuboApi> {
     if (command === "add") {
       const file = (await body.formData()).get("file") as File;
       const bytes = new Uint8Array(await file.arrayBuffer());
-      const Hash = await cidOf(bytes);
+      const Hash = await computeCid(bytes);
       pinned.set(Hash, bytes);
       return [200, `${JSON.stringify({ Name: file.name, Hash, Size: bytes.length })}\n`];
     }

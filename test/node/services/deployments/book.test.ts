@@ -2,11 +2,11 @@ import * as AbiEvent from "ox/AbiEvent";
 import * as AbiParameters from "ox/AbiParameters";
 import { expect, test } from "vitest";
 import { deploymentBookAbi } from "../../../../node/src/chain/abi/deploymentBook.abi.ts";
-import { onDeploymentBook } from "../../../../node/src/services/deployments/book.ts";
-import { eventsByTopic, readerOf } from "../../../../node/src/services/events/abi.ts";
+import { parseDeploymentBookEvent } from "../../../../node/src/services/deployments/book.ts";
+import { createLogDecoder, eventsByTopic } from "../../../../node/src/services/events/abi.ts";
 import type { ChainEvent } from "../../../../node/src/services/events/handlers.ts";
 
-const read = readerOf(eventsByTopic(deploymentBookAbi));
+const read = createLogDecoder(eventsByTopic(deploymentBookAbi));
 const place: Omit<ChainEvent, "name" | "args"> = {
   source: "deploymentbook",
   nth: 1,
@@ -31,18 +31,18 @@ test("each contract event is parsed into a deployment change", () => {
   const spec = { ports: [{ port: 80 }], env: { KEY: { sealed: "…" } } };
   const deploy = { kind: "deploy", name: "shop", image, replicas: 2 };
   expect(
-    onDeploymentBook(emitted("ImageDeployment", "shop", image, 2, JSON.stringify(spec))),
+    parseDeploymentBookEvent(emitted("ImageDeployment", "shop", image, 2, JSON.stringify(spec))),
   ).toEqual({ ...deploy, spec });
-  expect(onDeploymentBook(emitted("ImageDeployment", "shop", image, 2, ""))).toEqual({
+  expect(parseDeploymentBookEvent(emitted("ImageDeployment", "shop", image, 2, ""))).toEqual({
     ...deploy,
     spec: {},
   });
-  expect(onDeploymentBook(emitted("ReplicasChanged", "shop", 0))).toEqual({
+  expect(parseDeploymentBookEvent(emitted("ReplicasChanged", "shop", 0))).toEqual({
     kind: "scale",
     name: "shop",
     replicas: 0,
   });
-  expect(onDeploymentBook(emitted("ImageRemoved", "shop"))).toEqual({
+  expect(parseDeploymentBookEvent(emitted("ImageRemoved", "shop"))).toEqual({
     kind: "remove",
     name: "shop",
   });
@@ -51,7 +51,7 @@ test("each contract event is parsed into a deployment change", () => {
 test.each(["{", "[1]", "null", '"text"', "[".repeat(4_096)])(
   "a spec that is not a JSON object is unreadable, with a reason: %.9s",
   (spec) => {
-    expect(onDeploymentBook(emitted("ImageDeployment", "shop", image, 2, spec))).toEqual({
+    expect(parseDeploymentBookEvent(emitted("ImageDeployment", "shop", image, 2, spec))).toEqual({
       kind: "unreadable",
       name: "shop",
       reason: "ImageDeployment: spec: expected an object in JSON, or nothing",
@@ -61,7 +61,7 @@ test.each(["{", "[1]", "null", '"text"', "[".repeat(4_096)])(
 
 test("an event whose arguments could not be decoded is unreadable, with a reason", () => {
   const event: ChainEvent = { ...place, name: "ImageRemoved", args: null };
-  expect(onDeploymentBook(event)).toEqual({
+  expect(parseDeploymentBookEvent(event)).toEqual({
     kind: "unreadable",
     name: null,
     reason: expect.stringMatching(/^ImageRemoved: .*expected object/),
@@ -70,6 +70,6 @@ test("an event whose arguments could not be decoded is unreadable, with a reason
 
 test("an ownership transfer changes no deployment", () => {
   const args = { previousOwner: "0x00", newOwner: "0x01" };
-  expect(onDeploymentBook({ ...place, name: "OwnershipTransferred", args })).toBeNull();
-  expect(onDeploymentBook({ ...place, name: "toString", args })).toBeNull();
+  expect(parseDeploymentBookEvent({ ...place, name: "OwnershipTransferred", args })).toBeNull();
+  expect(parseDeploymentBookEvent({ ...place, name: "toString", args })).toBeNull();
 });

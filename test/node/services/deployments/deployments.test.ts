@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { deployments } from "../../../../node/src/services/deployments/index.ts";
-import { shortened } from "../../../../node/src/services/deployments/member/replica.ts";
+import { truncateReason } from "../../../../node/src/services/deployments/member/replica.ts";
 import { sealCapacity } from "../../../../node/src/services/deployments/sealedRoom.ts";
 import { createFleet, image, type Shown } from "./fleet.ts";
 
@@ -254,7 +254,7 @@ test("a rollback to a tag uses the image that the tag resolved to then", async (
 test("a long failure reason is truncated safely, even within a character", async () => {
   const fleet = await running();
   const [first] = fleet.replicas();
-  const reason = shortened(`${"x".repeat(999)}😀`);
+  const reason = truncateReason(`${"x".repeat(999)}😀`);
   const said = { state: "exited" as const, reason, exitCode: 1, restarts: 0, urls: [] };
   await fleet.say({ replicas: { [`web/${first?.id}`]: said } }, [first?.member ?? ""]);
   expect(fleet.replicas()[0]).toMatchObject({

@@ -1,7 +1,7 @@
 /** Members that run their replicas without an engine. The test decides what they report to the cluster. */
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { deployments } from "../../../../node/src/services/deployments/index.ts";
-import { type Sign, sign } from "../../../../node/src/services/deployments/tables.ts";
+import { type Heartbeat, heartbeat } from "../../../../node/src/services/deployments/tables.ts";
 import { wakeHandlers } from "../../../../node/src/services/events/handlers.ts";
 import { newestFirst, onChain } from "../../../../node/src/services/events/tables.ts";
 import { choices, strategies } from "../../../../node/src/services/jobs/strategy.ts";
@@ -52,12 +52,12 @@ export function createFleet(definition = deployments) {
   const beats = new Map<string, string>();
 
   /** @param by the members that report, by default all; each has room for several replicas */
-  async function say(its: Partial<Sign> = {}, by: readonly string[] = members): Promise<void> {
+  async function say(its: Partial<Heartbeat> = {}, by: readonly string[] = members): Promise<void> {
     for (const member of by) {
       const beat = `b/${beats.size}/${Math.random()}`;
       beats.set(member, beat);
       const said = { ...quiet, capacity: room, beat, ...its };
-      cluster.report({ report: "sign", schema: sign }, said, [member]);
+      cluster.report({ report: "sign", schema: heartbeat }, said, [member]);
     }
     await cluster.advance(0);
   }

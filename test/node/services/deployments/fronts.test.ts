@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { frontsIn, routesTo } from "../../../../node/src/services/deployments/front/fronts.ts";
+import {
+  listFronts,
+  roundRobinRoutes,
+} from "../../../../node/src/services/deployments/front/fronts.ts";
 import { deployments, deploymentsOn } from "../../../../node/src/services/deployments/index.ts";
 import { createFleet, image } from "./fleet.ts";
 
@@ -19,7 +22,7 @@ async function startWeb() {
   await fleet.call("POST /deploy", { name: "web", ...serving(80) });
   const member = fleet.cluster.at(deployments, fleet.members[0] ?? "", async () => null);
   function front() {
-    const found = member.read((c) => frontsIn(c, range)).get(9_000);
+    const found = member.read((c) => listFronts(c, range)).get(9_000);
     if (found === undefined) throw new Error("there is no front");
     return found;
   }
@@ -28,11 +31,11 @@ async function startWeb() {
 
 test("a front routes to healthy replicas in turn, with the others as fallbacks", async () => {
   const { front, replicas, become } = await startWeb();
-  expect(routesTo(front(), 0)).toEqual([]);
+  expect(roundRobinRoutes(front(), 0)).toEqual([]);
   const healthy = replicas().slice(0, 2);
   await become("healthy", healthy);
   const [one, other] = healthy.map(({ member, id }) => ({ member, target: id }));
-  expect([0, 1, 2].map((nth) => routesTo(front(), nth))).toEqual([
+  expect([0, 1, 2].map((nth) => roundRobinRoutes(front(), nth))).toEqual([
     [one, other],
     [other, one],
     [one, other],
@@ -43,10 +46,10 @@ test("a replica gets no more connections once it is asked to stop, or its member
   const { front, call, become, miss } = await startWeb();
   await become("healthy");
   await call("PATCH /api/v1/deployments/:name", { replicas: 2 });
-  const [lost, left, ...more] = routesTo(front(), 0);
+  const [lost, left, ...more] = roundRobinRoutes(front(), 0);
   expect(more).toEqual([]);
   await miss(lost?.member ?? "", 60_000);
-  expect(routesTo(front(), 0)).toEqual([left]);
+  expect(roundRobinRoutes(front(), 0)).toEqual([left]);
 });
 
 test("a front reaches each replica at its own port while an update changes the port", async () => {

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { deployments } from "../../../../node/src/services/deployments/index.ts";
-import { sign } from "../../../../node/src/services/deployments/tables.ts";
+import { heartbeat } from "../../../../node/src/services/deployments/tables.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 
-const report = { report: "sign", schema: sign };
+const report = { report: "sign", schema: heartbeat };
 const quiet = { reason: null, sealed: null, replicas: {}, gone: [], images: {}, silent: {} };
 const capacity = { cpu: 4, memoryMb: 1_000 };
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { loginOf } from "../../../../node/src/services/deployments/member/openSecrets.ts";
-import { loginOwner, registryOf } from "../../../../node/src/services/deployments/registry.ts";
+import { buildRegistryAuth } from "../../../../node/src/services/deployments/member/openSecrets.ts";
+import { loginOwner, parseRegistry } from "../../../../node/src/services/deployments/registry.ts";
 import { deploymentSpec } from "../../../../node/src/services/deployments/spec.ts";
 import type { Deployment } from "../../../../node/src/services/deployments/tables.ts";
 import { envKey, sealEnv } from "../../../../node/src/services/sealedEnv.ts";
@@ -12,7 +12,7 @@ test.each([
   ["localhost/web", "localhost"],
   ["127.0.0.1:5000/shop/web@sha256:11", "127.0.0.1:5000"],
 ])("the registry of %s is %s", (image, registry) => {
-  expect(registryOf(image)).toBe(registry);
+  expect(parseRegistry(image)).toBe(registry);
 });
 
 test("a login is sent only to the registry that it was sealed for", async () => {
@@ -23,7 +23,10 @@ test("a login is sent only to the registry that it was sealed for", async () => 
   const owner = { ...chain, service: "deployments", owner: loginOwner("web", image) } as const;
   const registryAuth = await sealEnv(login, publicKey, owner);
   const headersFor = (its: { image: string; sealedEnv?: string }, name = "web") =>
-    loginOf(at, { name, spec: deploymentSpec.parse({ registryAuth, ...its }) } as Deployment);
+    buildRegistryAuth(at, {
+      name,
+      spec: deploymentSpec.parse({ registryAuth, ...its }),
+    } as Deployment);
 
   const { "x-registry-auth": shown = "" } = await headersFor({ image: "registry.example/shop:2" });
   expect(JSON.parse(Buffer.from(shown, "base64url").toString())).toEqual({

@@ -2,15 +2,15 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   add,
-  open,
-  publicKeyOf,
+  derivePublicKey,
+  openAmount,
   sealAmount,
   sealedAmount,
   subtract,
 } from "../../../../node/src/services/deployments/sealedCapacity.ts";
 
 const secret = "5e".repeat(32);
-const publicKey = publicKeyOf(secret);
+const publicKey = derivePublicKey(secret);
 const amountMax = 2 ** 24;
 const amount = fc.integer({ min: 0, max: amountMax });
 
@@ -21,7 +21,7 @@ test("a sealed amount opens to the remainder after subtractions, even if negativ
       const expected = total - taken + given;
       fc.pre(expected <= amountMax);
       expect(sealedAmount.parse(left)).toBe(left);
-      expect(await open(secret, left)).toBe(expected);
+      expect(await openAmount(secret, left)).toBe(expected);
     }),
     { numRuns: 50 },
   );
@@ -32,16 +32,16 @@ test.each([0, 1, 16_384, 16_385, 32_768, 32_769, 32_770, 65_538, 512 * 32_769, a
   "the amount %i opens, both positive and negative",
   async (edge) => {
     const nothing = sealAmount(publicKey, 0);
-    expect(await open(secret, add(nothing, edge))).toBe(edge);
-    expect(await open(secret, subtract(nothing, edge))).toBe(0 - edge);
+    expect(await openAmount(secret, add(nothing, edge))).toBe(edge);
+    expect(await openAmount(secret, subtract(nothing, edge))).toBe(0 - edge);
   },
 );
 
 test("an amount that is out of range, or sealed to another key, opens as null", async () => {
   const sealed = sealAmount(publicKey, 4_096);
-  expect(await open(secret, add(sealed, 2 * amountMax))).toBeNull();
-  expect(await open(secret, subtract(sealed, 2 * amountMax))).toBeNull();
-  expect(await open("5f".repeat(32), sealed)).toBeNull();
+  expect(await openAmount(secret, add(sealed, 2 * amountMax))).toBeNull();
+  expect(await openAmount(secret, subtract(sealed, 2 * amountMax))).toBeNull();
+  expect(await openAmount("5f".repeat(32), sealed)).toBeNull();
 });
 
 test("sealing the same amount twice gives different ciphertexts", () => {
@@ -52,7 +52,7 @@ test("sealing the same amount twice gives different ciphertexts", () => {
 
 test("a secret above the curve's order is a valid key", async () => {
   const highest = "ff".repeat(32);
-  expect(await open(highest, sealAmount(publicKeyOf(highest), 12))).toBe(12);
+  expect(await openAmount(highest, sealAmount(derivePublicKey(highest), 12))).toBe(12);
 });
 
 test("only whole numbers within the range can be sealed", () => {
@@ -71,6 +71,6 @@ test("malformed sealed amounts are refused", async () => {
   }
   // No point of the curve has this x.
   const offCurve = `02${"00".repeat(32)}`;
-  await expect(open(secret, offCurve + sealed.slice(66))).rejects.toThrow("bad point");
+  await expect(openAmount(secret, offCurve + sealed.slice(66))).rejects.toThrow("bad point");
   expect(() => add(sealed.slice(0, 66) + offCurve, 1)).toThrow("bad point");
 });

@@ -1,7 +1,7 @@
 /** An update whose new version never becomes healthy. The old version is managed as if there were no update. */
 import { expect, test } from "vitest";
 import { deployments } from "../../../../node/src/services/deployments/index.ts";
-import { versionOf } from "../../../../node/src/services/deployments/tables.ts";
+import { findReplicaVersion } from "../../../../node/src/services/deployments/tables.ts";
 import { createFleet, image, type Shown } from "./fleet.ts";
 
 const imageOf = (digit: string) => `web@sha256:${digit.repeat(64)}`;
@@ -98,7 +98,7 @@ test("the old replicas' spec stays available after several failed updates", asyn
   const { cluster, members, deploy, generation } = await stuck();
   await deploy({ image: "nosuch:3", health: { kind: "exec", command: ["true"] } });
   const at = cluster.at(deployments, members[0] ?? "", async () => null);
-  const version = at.read((c) => versionOf(c, { deployment: "web", generation }));
+  const version = at.read((c) => findReplicaVersion(c, { deployment: "web", generation }));
   expect(version).toMatchObject({ image, generation, spec: { image, health: null } });
 });
 

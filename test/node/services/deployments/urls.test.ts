@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { expectFree, urlFor } from "../../../../node/src/services/deployments/urls.ts";
+import {
+  publishedUrl,
+  requireNotMemberPort,
+} from "../../../../node/src/services/deployments/urls.ts";
 
 const instance = "7d88cc154ffc1effb0e2fcd8fc777650b66255d0";
 
@@ -14,12 +17,13 @@ test.each([
   ],
   [`https://${instance}.gateway.example`, `https://${instance}-32768.gateway.example`],
 ])("a port of the member at %s is found at %s", (endpoint, url) => {
-  expect(urlFor(endpoint, 32_768)).toBe(url);
+  expect(publishedUrl(endpoint, 32_768)).toBe(url);
 });
 
 test("a port that a member on the same machine uses for clients or peers cannot be published", () => {
   const addresses = ["127.0.0.1:8081", "127.0.0.1:8082", "127.0.0.1:8281", "node.example:8083"];
-  const publish = (...ports: number[]) => expectFree("http://127.0.0.1:8081", ports, addresses);
+  const publish = (...ports: number[]) =>
+    requireNotMemberPort("http://127.0.0.1:8081", ports, addresses);
   expect(() => publish(8080, 8082)).toThrow("port 8082 is a member's own");
   expect(() => publish(8281)).toThrow("port 8281 is a member's own");
   expect(() => publish(8083)).not.toThrow();

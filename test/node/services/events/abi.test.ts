@@ -2,8 +2,12 @@
 import fc from "fast-check";
 import * as AbiParameters from "ox/AbiParameters";
 import { expect, test } from "vitest";
-import { eventsByTopic, readerOf, shortened } from "../../../../node/src/services/events/abi.ts";
-import { requirePlain } from "../../../../node/src/services/events/plain.ts";
+import {
+  createLogDecoder,
+  eventsByTopic,
+  truncateEventData,
+} from "../../../../node/src/services/events/abi.ts";
+import { requireNoOverlap } from "../../../../node/src/services/events/plain.ts";
 
 const lengthMax = 500_000;
 const proposed =
@@ -18,7 +22,7 @@ const hash = `0x${"4f".repeat(32)}` as const;
 function shorten(calls: readonly `0x${string}`[], name: string, text: string) {
   const data = AbiParameters.encode(types, [by, calls, [{ name, hash }], text]);
   expect(data.length).toBeGreaterThan(lengthMax);
-  const short = shortened(proposed, { topics: [], data }, lengthMax);
+  const short = truncateEventData(proposed, { topics: [], data }, lengthMax);
   expect(short.length).toBeLessThanOrEqual(lengthMax);
   return AbiParameters.decode(types, short as `0x${string}`);
 }
@@ -39,9 +43,9 @@ test("long lists and items are truncated as far as needed", () => {
 });
 
 test("truncating data that does not match the event returns empty data", () => {
-  expect(shortened(proposed, { topics: [], data: `0x${"ff".repeat(300_000)}` }, lengthMax)).toBe(
-    "0x",
-  );
+  expect(
+    truncateEventData(proposed, { topics: [], data: `0x${"ff".repeat(300_000)}` }, lengthMax),
+  ).toBe("0x");
 });
 
 test("data with overlapping offsets is treated as a mismatch", () => {
@@ -50,7 +54,7 @@ test("data with overlapping offsets is treated as a mismatch", () => {
   const word = (value: number) => value.toString(16).padStart(64, "0");
   const said = (offsets: readonly number[], parts: string) => {
     const data = [32, offsets.length, ...offsets].map(word).join("");
-    return readerOf(eventsByTopic([event]))({ topics: [topic], data: `0x${data}${parts}` });
+    return createLogDecoder(eventsByTopic([event]))({ topics: [topic], data: `0x${data}${parts}` });
   };
   const part = word(32) + "ab".repeat(32);
   expect(said([64, 128], part + part).args).toEqual({
@@ -86,7 +90,7 @@ test("any data encoded as Solidity does passes the overlap check", () => {
     fc.property(fc.array(whole, { minLength: 1, maxLength: 3 }), (parts) => {
       const types = AbiParameters.from(parts.map(({ type }, at) => `${type} a${at}`).join(", "));
       const data = AbiParameters.encode(types, parts.map(({ value }) => value) as never);
-      expect(() => requirePlain(types, data)).not.toThrow();
+      expect(() => requireNoOverlap(types, data)).not.toThrow();
     }),
   );
 });

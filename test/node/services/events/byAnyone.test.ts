@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
-import { lookAtAll } from "../../../../node/src/services/events/daemon.ts";
+import { pollAllSources } from "../../../../node/src/services/events/daemon.ts";
 import { keepEventsFor, onEvents } from "../../../../node/src/services/events/handlers.ts";
 import { events, reports } from "../../../../node/src/services/events/index.ts";
 import { idle, newestFirst, onChain } from "../../../../node/src/services/events/tables.ts";
@@ -46,7 +46,7 @@ function begin() {
     get: (path: string) => cluster.call(`GET ${path}`, { query: {} }).body,
     async look() {
       for (const member of cluster.cluster.members) {
-        await lookAtAll(cluster.at(events, member, chain.rpc()), reports);
+        await pollAllSources(cluster.at(events, member, chain.rpc()), reports);
       }
       await cluster.advance(0);
     },

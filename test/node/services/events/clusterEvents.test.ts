@@ -1,16 +1,19 @@
 /** The events of jobs and workers, beside those of contracts. */
 import { expect, test } from "vitest";
 import { service, z } from "../../../../node/src/framework/service.ts";
-import { inCluster, noteEvent } from "../../../../node/src/services/events/clusterEvents.ts";
+import {
+  clusterEventTables,
+  recordClusterEvent,
+} from "../../../../node/src/services/events/clusterEvents.ts";
 import { events } from "../../../../node/src/services/events/index.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 
-const noting = service("noting", inCluster).command(
+const noting = service("noting", clusterEventTables).command(
   "POST /note",
   { body: z.int().optional() },
   (c) => {
     if (c.body !== undefined) c.clusterEventCount.set(c.body);
-    noteEvent(c, "JobAssigned", { id: "j1" });
+    recordClusterEvent(c, "JobAssigned", { id: "j1" });
   },
 );
 

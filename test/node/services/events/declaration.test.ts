@@ -3,9 +3,9 @@ import { encodeAbiParameters, keccak256, parseAbiParameters, toEventSelector, to
 import { expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import {
-  declarationsIn,
+  createLogDecoder,
   eventsByTopic,
-  readerOf,
+  listDeclarations,
 } from "../../../../node/src/services/events/abi.ts";
 
 const word = (value: number) => toHex(value, { size: 32 });
@@ -13,7 +13,7 @@ const [ann, bob] = [`0x${"00".repeat(19)}0a`, `0x${"00".repeat(19)}0b`];
 
 function read(items: readonly unknown[], topics: readonly string[], data: string) {
   const events = eventsByTopic(items);
-  return readerOf(events)({ topics: [...Object.keys(events), ...topics], data });
+  return createLogDecoder(events)({ topics: [...Object.keys(events), ...topics], data });
 }
 
 test("topics match the ABI specification", () => {
@@ -42,7 +42,7 @@ test.each([
   "Paid(address indexed to, uint amount)",
   "  event Paid (\r\n  address payable indexed to, // who\r\n  uint256 /* wei */ amount\r\n);\r\n",
 ])("a declaration is accepted as written in a source file: %j", (text) => {
-  expect(declarationsIn(eventsByTopic([text]))).toEqual([
+  expect(listDeclarations(eventsByTopic([text]))).toEqual([
     "event Paid(address indexed to, uint256 amount)",
   ]);
 });
@@ -86,7 +86,7 @@ const unique = "event Transfer(address indexed from, address indexed to, uint256
 test("events of one signature are told apart by their topics, or refused", () => {
   const both = [fungible, unique];
   const parties = [word(10), word(11)];
-  expect(declarationsIn(eventsByTopic([...both, fungible]))).toEqual(both);
+  expect(listDeclarations(eventsByTopic([...both, fungible]))).toEqual(both);
   expect(read(both, parties, word(7)).args).toEqual({ from: ann, to: bob, value: "7" });
   expect(read(both, [...parties, word(7)], "0x").args).toEqual({ from: ann, to: bob, id: "7" });
   expect(read([fungible], [...parties, word(7)], word(8))).toEqual({

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
-import { lookAtAll, memoryOfLooks } from "../../../../node/src/services/events/daemon.ts";
+import { createPollState, pollAllSources } from "../../../../node/src/services/events/daemon.ts";
 import {
   type ChainEvent,
   onChain,
@@ -48,16 +48,16 @@ function begin(chain: PlainChain) {
   const body = { address: shop, events: [paid], startBlock: 0 };
   cluster.call("PUT /api/v1/events/sources/:name", { params: { name: "shop" }, body });
   const { members } = cluster.cluster;
-  const memories = members.map(memoryOfLooks);
+  const memories = members.map(createPollState);
   return {
     cluster,
     /** The members read the chain, one after the other. */
     async look(which = [0, 1, 2], as: Parameters<PlainChain["rpc"]>[0] = {}) {
       for (const member of which) {
         const at = cluster.at(events, members[member] ?? "", chain.rpc(as));
-        const memory = memories[member] ?? memoryOfLooks();
-        memory.looks.clear();
-        const { problems } = await lookAtAll(at, reports, memory);
+        const memory = memories[member] ?? createPollState();
+        memory.polls.clear();
+        const { problems } = await pollAllSources(at, reports, memory);
         if (as.lies === undefined && as.lateLogs === undefined)
           expect(problems.filter((one) => !one.includes("quorum"))).toEqual([]);
       }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { look } from "../../../../node/src/services/events/follow.ts";
-import { logMemory, type Rpc } from "../../../../node/src/services/events/logs.ts";
+import { readSource } from "../../../../node/src/services/events/follow.ts";
+import { createLogCache, type Rpc } from "../../../../node/src/services/events/logs.ts";
 import { paid, plainChain, shop, topic } from "./plainChain.ts";
 
 const head = { block: 23_456_789, hash: "0x0165ec15", timestamp: 23_456_789 };
@@ -34,14 +34,14 @@ function endpoint(stateFrom: number) {
 
 test("blocks from before a contract was deployed are not read for its events", async () => {
   const { rpc, asked } = endpoint(0);
-  const found = await look(rpc, { head, confirmations: 1 }, followed);
+  const found = await readSource(rpc, { head, confirmations: 1 }, followed);
   expect(found).toMatchObject({ seen: { blocks: [{ block: 21_900_000 }], logs: [] } });
   expect(asked).not.toContain("eth_getLogs");
 });
 
 test("all blocks are read if the endpoint has no old state", async () => {
   const { rpc, asked } = endpoint(23_000_000);
-  const found = await look(rpc, { head, confirmations: 1 }, followed);
+  const found = await readSource(rpc, { head, confirmations: 1 }, followed);
   expect(found).toMatchObject({ seen: { blocks: [{ block: 100_000 }] } });
   expect(asked).toContain("eth_getLogs");
 });
@@ -50,7 +50,7 @@ test("an endpoint that lacks a confirmed block causes an error, not a reorganisa
   const rpc: Rpc = async (_, [block]) =>
     Number(block) === 7 ? null : { number: block, hash: block, timestamp: block };
   const marks = [{ block: 7, hash: "0x7", timestamp: 7 }];
-  const found = look(rpc, { head, confirmations: 1 }, { ...followed, marks });
+  const found = readSource(rpc, { head, confirmations: 1 }, { ...followed, marks });
   await expect(found).rejects.toThrow("the endpoint knows newer blocks, and not 7");
 });
 
@@ -63,13 +63,13 @@ test("a block that is reported in many parts is not fetched again for each", asy
     if (takeItem !== undefined) readings += 1;
     return chain.rpc()(method, params, takeItem);
   };
-  const [told, memory] = [[] as number[], logMemory()];
+  const [told, memory] = [[] as number[], createLogCache()];
   const newest = { block: 1, hash: chain.blocks[1]?.hash ?? "", timestamp: 2 };
-  let { cursor }: Parameters<typeof look>[2] = followed;
+  let { cursor }: Parameters<typeof readSource>[2] = followed;
   let looks = 0;
   for (; cursor.block < 1 || cursor.upTo !== undefined; looks += 1) {
     const of = { ...followed, events: { [topic]: paid }, cursor };
-    const found = await look(rpc, { head: newest, confirmations: 1 }, of, memory);
+    const found = await readSource(rpc, { head: newest, confirmations: 1 }, of, memory);
     if (found === null || !("seen" in found)) throw new Error("nothing was seen");
     told.push(...found.seen.logs.map(({ data }) => Number(data.slice(0, 66))));
     cursor = found.seen.blocks.at(-1) ?? cursor;

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { failover } from "../../../../node/src/chain/endpoints/failover.ts";
 import { RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { logMemory, readLogs } from "../../../../node/src/services/events/logs.ts";
+import { createLogCache, readLogs } from "../../../../node/src/services/events/logs.ts";
 import { skippingPauses } from "../../../support/pauses.ts";
 import { paid, shop, topic } from "./plainChain.ts";
 
@@ -32,7 +32,7 @@ async function read(refuse: (call: number, blocks: number) => RpcRefusal | null)
       },
     },
   ]);
-  const memory = logMemory();
+  const memory = createLogCache();
   let cursor = { block: 0, hash: "", timestamp: 0 };
   while (cursor.block < to) {
     const of = { source: "shop", address: shop, events: { [topic]: paid }, cursor };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
-import { eventsByTopic, readerOf } from "../../../../node/src/services/events/abi.ts";
+import { createLogDecoder, eventsByTopic } from "../../../../node/src/services/events/abi.ts";
 import { membershipEvents } from "../../../../node/src/services/events/membership.ts";
 
 test("the events that are followed are those of the contract, and six that only version 1 had", () => {
@@ -21,7 +21,7 @@ test("the events that are followed are those of the contract, and six that only 
 
 test("an event that does not match its ABI is decoded as a mismatch", () => {
   const events = eventsByTopic(["event Paid(uint256 amount)"]);
-  const read = readerOf(events);
+  const read = createLogDecoder(events);
   expect(read({ topics: Object.keys(events), data: "0x" })).toEqual({
     name: "Paid",
     args: null,

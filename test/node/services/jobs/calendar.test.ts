@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { calendarOf, nextAfter } from "../../../../node/src/services/jobs/calendar.ts";
+import { nextDueTime, parseCalendar } from "../../../../node/src/services/jobs/calendar.ts";
 
 function next(when: string, zone: string, after: string): string | null {
-  const calendar = calendarOf(when) ?? expect.unreachable();
-  const ms = nextAfter(calendar, zone, Date.parse(`${after}Z`));
+  const calendar = parseCalendar(when) ?? expect.unreachable();
+  const ms = nextDueTime(calendar, zone, Date.parse(`${after}Z`));
   return ms === null ? null : new Date(ms).toISOString().slice(0, 16);
 }
 
@@ -47,4 +47,4 @@ test.each([
   "2027-01-01T00:00:00",
   "@reboot",
   "0 0 1 * +mon#5",
-])("%j is not understood", (text) => expect(calendarOf(text)).toBeNull());
+])("%j is not understood", (text) => expect(parseCalendar(text)).toBeNull());

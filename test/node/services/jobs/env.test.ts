@@ -5,14 +5,14 @@ import { memberWord } from "../../../../node/src/framework/memberWord.ts";
 import { isRefusal, refuse } from "../../../../node/src/framework/refusal.ts";
 import type { At } from "../../../../node/src/framework/service.ts";
 import { generateKeyPair } from "../../../../node/src/services/hpke.ts";
-import type { books } from "../../../../node/src/services/jobs/books.ts";
+import type { jobTables } from "../../../../node/src/services/jobs/books.ts";
 import { jobs } from "../../../../node/src/services/jobs/index.ts";
-import { envFor } from "../../../../node/src/services/jobs/openEnv.ts";
+import { serveJobEnv } from "../../../../node/src/services/jobs/openEnv.ts";
 import { envKey, openEnv, sealEnv, wordOnKey } from "../../../../node/src/services/sealedEnv.ts";
 import { addressOf, signCall } from "../../../../node/src/services/signed.ts";
 import { ann, bob, createMarket, creator, type Market } from "./market.ts";
 
-type Here = At<typeof books>;
+type Here = At<typeof jobTables>;
 const env = { TOKEN: "hidden", text: "two\nlines" };
 const keys = await generateKeyPair();
 const publicKey = bytesToHex(keys.publicKey);
@@ -40,7 +40,7 @@ async function ask(market: Market, sent: unknown, { id = "j1", at = member(marke
   const unavailable = (code: string) => refuse(503, code);
   const served = { params: { id }, caller: null, address: "", request, read, refuse, unavailable };
   try {
-    const answer = await envFor({ ...served, requirePermission: async () => undefined }, at);
+    const answer = await serveJobEnv({ ...served, requirePermission: async () => undefined }, at);
     return ((await answer.json()) as { env: string }).env;
   } catch (error) {
     if (isRefusal(error)) return error.code;

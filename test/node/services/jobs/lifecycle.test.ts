@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import {
-  after,
   disputeSeconds,
+  findOverdueEvent,
   isFinal,
-  overdue,
+  nextJobState,
 } from "../../../../node/src/services/jobs/lifecycle.ts";
 import { status } from "../../../../node/src/services/jobs/schema.ts";
 import { aJob } from "./aJob.ts";
@@ -13,10 +13,10 @@ test.each(status.options)("a job that is %s reaches a final state by time alone"
   for (let chainNow = 99; !isFinal(its); chainNow = its.endsAt) {
     // A day after the deadline and the review, anybody can have the contract refund. The cluster is done by then.
     expect(chainNow).toBeLessThanOrEqual(100 + 60 + disputeSeconds);
-    const event = overdue(its, { nowMs: 0, term: 1, chainNow });
+    const event = findOverdueEvent(its, { nowMs: 0, term: 1, chainNow });
     if (event !== null)
-      its = after(its, event, { nowMs: 0, term: 1, chainNow }) ?? expect.unreachable();
+      its = nextJobState(its, event, { nowMs: 0, term: 1, chainNow }) ?? expect.unreachable();
   }
   expect(disputeSeconds).toBeLessThan(86_400);
-  expect(after(its, { kind: "ended" }, { nowMs: 0, term: 1, chainNow: 1e9 })).toBeNull();
+  expect(nextJobState(its, { kind: "ended" }, { nowMs: 0, term: 1, chainNow: 1e9 })).toBeNull();
 });

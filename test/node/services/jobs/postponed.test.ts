@@ -2,7 +2,7 @@ import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { expect, test } from "vitest";
 import { service, z } from "../../../../node/src/framework/service.ts";
-import { books } from "../../../../node/src/services/jobs/books.ts";
+import { jobTables } from "../../../../node/src/services/jobs/books.ts";
 import { addressOf } from "../../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../../node/src/services/typedCall.ts";
 import { ann, bob, cidOf, createMarket, creator, described, type Market } from "./market.ts";
@@ -19,7 +19,7 @@ const confirm = ({ say }: Market, id: string) =>
   say(creator, `POST /api/v1/jobs/${id}/confirm`, { quality: 90 });
 
 /** Reads and writes the tables as a member of an earlier release does. */
-const earlier = service("earlier", books)
+const earlier = service("earlier", jobTables)
   .query("GET /descriptions", (c) => Object.fromEntries(c.descriptions.entries()))
   .command("POST /forget-notes", { body: z.string() }, (c) => c.lookup.delete(`review/${c.body}`));
 

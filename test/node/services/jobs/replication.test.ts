@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
-  after,
   type Event,
-  hadTurn,
   isFinal,
+  listPastWorkers,
+  nextJobState,
 } from "../../../../node/src/services/jobs/lifecycle.ts";
 import type { Job } from "../../../../node/src/services/jobs/schema.ts";
 import { addressOf } from "../../../../node/src/services/signed.ts";
@@ -32,13 +32,13 @@ function carriedOut(
   let job = aJob({ worker: null, fence: null, replication });
   for (const [worker, submission] of says) {
     if (job.status !== "open") break;
-    expect(hadTurn(job)).not.toContain(worker);
+    expect(listPastWorkers(job)).not.toContain(worker);
     const completed = { kind: "completed", ...right, isVerified: false, ...submission } as Event;
     for (const event of [
       { kind: "claimed", worker, fence: 1, isProven: true } as const,
       completed,
     ]) {
-      job = after(job, event, { nowMs, term: 1, chainNow: 0 }) ?? expect.unreachable();
+      job = nextJobState(job, event, { nowMs, term: 1, chainNow: 0 }) ?? expect.unreachable();
     }
   }
   return job;

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { range } from "../../../../node/src/stateMachine/etcd/range.ts";
 import { rangeRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
-import { bytesOf, noBytes, only } from "../../../../node/src/store/bytes.ts";
+import { noBytes, singleKey, toBytes } from "../../../../node/src/store/bytes.ts";
 import {
   compactTo,
   deleteKeys,
@@ -19,12 +19,12 @@ import {
   ValueUnavailableError,
 } from "../../../../node/src/store/storedValues.ts";
 
-const keyOf = (at: number) => bytesOf(`k${String(at).padStart(6, "0")}`);
+const keyOf = (at: number) => toBytes(`k${String(at).padStart(6, "0")}`);
 
 function spaceOf(values: readonly string[]): Keyspace {
   const space = emptyKeyspace();
   for (const [at, value] of values.entries()) {
-    const written = { key: keyOf(at), value: bytesOf(value), lease: noBytes, salt: noBytes };
+    const written = { key: keyOf(at), value: toBytes(value), lease: noBytes, salt: noBytes };
     put(space, written, at + 2);
   }
   return space;
@@ -33,7 +33,7 @@ function spaceOf(values: readonly string[]): Keyspace {
 const ask = (data: Keyspace, asked: Partial<typeof rangeRequest.empty>) =>
   range(
     { data, revision: data.revision, compacted: 0 },
-    create(rangeRequest, { key: bytesOf("k"), range_end: bytesOf("l"), ...asked }),
+    create(rangeRequest, { key: toBytes("k"), range_end: toBytes("l"), ...asked }),
   );
 
 test("the first few in an order are those of all in that order", () => {
@@ -80,7 +80,7 @@ test("keys may change between two steps: those of the revision are told", () => 
   const steps = ask(data, {});
   steps.next();
   for (const at of [1, 2_500, 9_000]) {
-    const written = { key: keyOf(at), value: bytesOf("new"), lease: noBytes, salt: noBytes };
+    const written = { key: keyOf(at), value: toBytes("new"), lease: noBytes, salt: noBytes };
     put(data, written, data.revision + 1);
   }
   const { kvs } = finish(steps);
@@ -92,7 +92,7 @@ test("an answer beyond 2,000 MiB is refused, and can be read a part at a time", 
   // All keys share one text, so this takes little memory.
   const data = spaceOf(Array<string>(2_001).fill("x".repeat(1_048_576)));
   const reading = { data, revision: data.revision, compacted: 0 };
-  const all = create(rangeRequest, { key: keyOf(0), range_end: bytesOf("\0") });
+  const all = create(rangeRequest, { key: keyOf(0), range_end: toBytes("\0") });
   expect(() => finish(range(reading, all))).toThrow("at most 2000 MiB; ask for fewer keys");
   expect(finish(range(reading, { ...all, keys_only: true })).kvs).toHaveLength(2_001);
   const { kvs, more } = finish(range(reading, { ...all, limit: 1_999 }));
@@ -104,7 +104,7 @@ test("a page and a count take a few steps however many keys follow, also at an o
   const { revision } = data;
   const deleteInEveryRun = (first: number) => {
     for (let at = first; at < 30_000; at += 400)
-      deleteKeys(data, only(keyOf(at)), data.revision + 1);
+      deleteKeys(data, singleKey(keyOf(at)), data.revision + 1);
   };
   deleteInEveryRun(0);
   expect(finish(ask(data, { revision, limit: 10 })).count).toBe(30_000);
@@ -137,7 +137,7 @@ test.each([
     hold: reader.hold,
   });
   for (const revision of [2, 3]) {
-    put(data, { key: keyOf(0), value: bytesOf("v"), lease: noBytes, salt: noBytes }, revision);
+    put(data, { key: keyOf(0), value: toBytes("v"), lease: noBytes, salt: noBytes }, revision);
   }
   const steps = ask(data, { revision: 2 });
   expect(steps.next().value).toBeInstanceOf(Promise);

@@ -14,18 +14,18 @@ import {
   txnResponse,
 } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import {
-  putAnswerIn,
-  putIn,
-  transactionAnswerOf,
-  transactionOf,
+  unwrapPut,
+  unwrapPutResponse,
+  wrapPut,
+  wrapPutResponse,
 } from "../../../../node/src/stateMachine/etcd/singlePut.ts";
 import { encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { storeOptions } from "../../../support/raising.ts";
 
-const key = bytesOf("key");
+const key = toBytes("key");
 /** On both sides of each point where a length takes one more byte. */
 const lengths = [0, 100, 115, 120, 125, 130, 16_360, 16_380, 16_390, 100_000];
 
@@ -35,11 +35,11 @@ function transactionWith(...success: readonly Partial<ValueOf<typeof requestOp>>
 }
 
 test.each(lengths)("a value of %d bytes goes as in a transaction, and comes back", (length) => {
-  const request = create(putRequest, { key, value: bytesOf("\xff".repeat(length)) });
+  const request = create(putRequest, { key, value: toBytes("\xff".repeat(length)) });
   const put = encodeText(putRequest, request);
   const transaction = transactionWith({ request_put: request });
-  expect(transactionOf(put)).toBe(transaction);
-  expect(putIn(transaction)).toBe(put);
+  expect(wrapPut(put)).toBe(transaction);
+  expect(unwrapPut(transaction)).toBe(put);
 
   const own = create(header, { revision: 300 + length });
   const prev_kv = create(keyValue, { key, value: request.value });
@@ -47,24 +47,26 @@ test.each(lengths)("a value of %d bytes goes as in a transaction, and comes back
   const responses = [create(responseOp, { response_put })];
   const whole = create(txnResponse, { header: own, succeeded: true, responses });
   const answer = encodeText(putResponse, response_put);
-  expect(transactionAnswerOf(answer)).toBe(encodeText(txnResponse, whole));
-  expect(putAnswerIn(transactionAnswerOf(answer))).toBe(answer);
+  expect(wrapPutResponse(answer)).toBe(encodeText(txnResponse, whole));
+  expect(unwrapPutResponse(wrapPutResponse(answer))).toBe(answer);
 });
 
 test("a transaction of anything else is not taken for a put", () => {
   const request_put = create(putRequest, { key });
   const request_delete_range = create(deleteRangeRequest, { key });
-  expect(putIn("")).toBeNull();
-  expect(putIn(transactionWith({ request_put }, { request_put }))).toBeNull();
-  expect(putIn(transactionWith({ request_delete_range }))).toBeNull();
-  expect(putIn(transactionWith({ request_put }).slice(0, -1))).toBeNull();
-  expect(() => putAnswerIn(encodeText(txnResponse, create(txnResponse, {})))).toThrow("one put");
+  expect(unwrapPut("")).toBeNull();
+  expect(unwrapPut(transactionWith({ request_put }, { request_put }))).toBeNull();
+  expect(unwrapPut(transactionWith({ request_delete_range }))).toBeNull();
+  expect(unwrapPut(transactionWith({ request_put }).slice(0, -1))).toBeNull();
+  expect(() => unwrapPutResponse(encodeText(txnResponse, create(txnResponse, {})))).toThrow(
+    "one put",
+  );
 });
 
 test("a put alone does what it does beside another operation", () => {
-  const options = { ...storeOptions, makeSalt: () => bytesOf("salt".repeat(4)) };
+  const options = { ...storeOptions, makeSalt: () => toBytes("salt".repeat(4)) };
   const machines = [createStateMachine(options), createStateMachine(options)];
-  const request_put = create(putRequest, { key, value: bytesOf("value"), prev_kv: true });
+  const request_put = create(putRequest, { key, value: toBytes("value"), prev_kv: true });
   const request_txn = create(txnRequest, { success: [create(requestOp, { request_put })] });
   const commands = [transactionWith({ request_put }), transactionWith({ request_txn })];
   const written = machines.map((machine, at) => {

@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
-import { leaseBytesOf } from "../../../../node/src/stateMachine/etcd/keyValues.ts";
+import { encodeLeaseId } from "../../../../node/src/stateMachine/etcd/keyValues.ts";
 import { attach, grant } from "../../../../node/src/stateMachine/etcd/leases.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
-import { everything, type Rights } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { allRights, type Rights } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import {
   putRequest,
   requestOp,
   txnRequest,
 } from "../../../../node/src/stateMachine/etcd/schema.ts";
-import { txn, writingHands } from "../../../../node/src/stateMachine/etcd/txn.ts";
+import { createWriteExecutor, txn } from "../../../../node/src/stateMachine/etcd/txn.ts";
 import { beginTransaction, timeless } from "../../../../node/src/stateMachine/transaction.ts";
 import { sha256Bytes } from "../../../../node/src/storage/digest.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { emptyStore } from "../../../../node/src/store/store.ts";
 
@@ -24,7 +24,7 @@ function putOnLease(rights: Rights): number {
   const place = { index: 1, term: term(1), timeMs: 0 };
   const transaction = beginTransaction(emptyStore(), place, {
     writes: [],
-    makeSalt: () => bytesOf("s".repeat(16)),
+    makeSalt: () => toBytes("s".repeat(16)),
     leaseTimes: timeless,
     formerTerm: null,
     caller: null,
@@ -33,28 +33,31 @@ function putOnLease(rights: Rights): number {
     sha256: sha256Bytes,
     guarded: [],
   });
-  const lease = leaseBytesOf(7n);
+  const lease = encodeLeaseId(7n);
   grant(transaction, lease, 60);
-  for (let at = 0; at < keysThere; at += 1) attach(transaction, lease, bytesOf(`k${at}`));
+  for (let at = 0; at < keysThere; at += 1) attach(transaction, lease, toBytes(`k${at}`));
   let looks = 0;
   const visitInSteps: typeof transaction.visitInSteps = (...given) => {
     looks += 1;
     return transaction.visitInSteps(...given);
   };
   const success = Array.from({ length: 50 }, (_, at) =>
-    create(requestOp, { request_put: create(putRequest, { key: bytesOf(`n${at}`), lease: 7n }) }),
+    create(requestOp, { request_put: create(putRequest, { key: toBytes(`n${at}`), lease: 7n }) }),
   );
   finish(
-    txn(writingHands({ ...transaction, rights, visitInSteps }), create(txnRequest, { success })),
+    txn(
+      createWriteExecutor({ ...transaction, rights, visitInSteps }),
+      create(txnRequest, { success }),
+    ),
   );
   return looks;
 }
 
 test("puts on a lease do not each go through all of its keys", () => {
-  expect(putOnLease(everything)).toBe(0);
+  expect(putOnLease(allRights)).toBe(0);
   const asked: string[] = [];
   const allowed = () => undefined;
-  const limited = { ...everything, requireWrite: ({ from }: { from: string }) => asked.push(from) };
+  const limited = { ...allRights, requireWrite: ({ from }: { from: string }) => asked.push(from) };
   expect(putOnLease({ ...limited, requireRead: allowed })).toBe(1);
   expect(asked.length).toBeLessThan(keysThere);
 });
@@ -66,5 +69,5 @@ test("who may not write a key of a lease may put none on it", () => {
       throw new EtcdError("permissionDenied");
     }
   };
-  expect(() => putOnLease({ ...everything, requireWrite })).toThrow("permission denied");
+  expect(() => putOnLease({ ...allRights, requireWrite })).toThrow("permission denied");
 });

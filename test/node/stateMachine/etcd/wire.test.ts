@@ -12,11 +12,11 @@ import {
   txnResponse,
 } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode, encodeSteps } from "../../../../node/src/stateMachine/etcd/wire.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 
 const putOf = (length: number) =>
   create(requestOp, {
-    request_put: create(putRequest, { key: bytesOf("k"), value: bytesOf("v".repeat(length)) }),
+    request_put: create(putRequest, { key: toBytes("k"), value: toBytes("v".repeat(length)) }),
   });
 
 test("a message within another has its length before it", () => {
@@ -33,7 +33,7 @@ test("messages within others are read back whatever room their lengths take", ()
 
 test("in steps, a message has the same bytes", () => {
   const kvs = Array.from({ length: 2_000 }, (_, at) =>
-    create(keyValue, { key: bytesOf(`k${at}`), value: bytesOf("v".repeat(at % 200)) }),
+    create(keyValue, { key: toBytes(`k${at}`), value: toBytes("v".repeat(at % 200)) }),
   );
   const range = create(rangeResponse, { header: create(header, { revision: 7 }), kvs, count: 9 });
   const responses = [range, create(rangeResponse, {})].map((response_range) =>

@@ -9,7 +9,7 @@ import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode, encodeParts } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { FileReader } from "../../../../node/src/storage/storeFiles/dataFile.ts";
 import { createValueCache } from "../../../../node/src/storage/storeFiles/valueCache.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import {
   deletionOf,
   makeValue,
@@ -31,7 +31,7 @@ async function startCold(values: readonly string[]): Promise<TestMember> {
 }
 
 function readAll({ machine }: TestMember, more: Partial<schema.RangeRequest> = {}) {
-  const request = { key: bytesOf("k"), range_end: bytesOf("l"), ...more };
+  const request = { key: toBytes("k"), range_end: toBytes("l"), ...more };
   const reading = readingAt(machine.store(), machine.committed());
   return run(range(reading, create(schema.rangeRequest, request)));
 }
@@ -45,7 +45,7 @@ test("a small range has its values when it returns", async () => {
 
 test("a transaction loads the values that it compares, keeps or returns", async () => {
   const member = await startCold(values);
-  const guard = { key: bytesOf("k100"), target: "VALUE", value: bytesOf(makeValue("a")) } as const;
+  const guard = { key: toBytes("k100"), target: "VALUE", value: toBytes(makeValue("a")) } as const;
   const { succeeded, responses } = await member.transact({
     compare: [create(schema.compare, guard)],
     success: [putOf("k101", "", { ignore_value: true }), deletionOf("k102", { prev_kv: true })],

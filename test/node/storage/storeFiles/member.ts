@@ -3,13 +3,16 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { hash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
-import { inTurns } from "../../../../node/src/runtime/lib/inTurns.ts";
+import { runInTurns } from "../../../../node/src/runtime/lib/inTurns.ts";
 import type { Peers } from "../../../../node/src/runtime/ports.ts";
 import {
-  answerFileRequest,
   createFileClient,
+  handleFileRequest,
 } from "../../../../node/src/runtime/state/fileRequests.ts";
-import { raiseRequest, withManifests } from "../../../../node/src/stateMachine/clusterVersion.ts";
+import {
+  encodeRaiseVersion,
+  manifestsVersion,
+} from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
@@ -17,8 +20,8 @@ import type { Quota } from "../../../../node/src/stateMachine/quota.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import type { JournalOptions } from "../../../../node/src/storage/journal.ts";
-import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
-import { bytesIn } from "../../../../node/src/store/codec.ts";
+import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
+import { encodeLatin1 } from "../../../../node/src/store/codec.ts";
 import { versionAt } from "../../../../node/src/store/keyspace.ts";
 import type { Steps } from "../../../../node/src/store/steps.ts";
 import { loadValues, StoredVersion } from "../../../../node/src/store/storedValues.ts";
@@ -47,7 +50,7 @@ export function run<Result>(steps: Steps<Result>): Promise<Result> {
         reject(error);
       }
     }
-    inTurns(reporting(), () => undefined);
+    runInTurns(reporting(), () => undefined);
   });
 }
 
@@ -55,15 +58,15 @@ export const makeValue = (label: string, bytes = 1_000): string => label.padEnd(
 
 export function putOf(key: string, value: string, more: Partial<schema.PutRequest> = {}) {
   const request_put = create(schema.putRequest, {
-    key: bytesOf(key),
-    value: bytesOf(value),
+    key: toBytes(key),
+    value: toBytes(value),
     ...more,
   });
   return create(schema.requestOp, { request_put });
 }
 
 export function deletionOf(key: string, more: Partial<schema.DeleteRangeRequest> = {}) {
-  const request_delete_range = create(schema.deleteRangeRequest, { key: bytesOf(key), ...more });
+  const request_delete_range = create(schema.deleteRangeRequest, { key: toBytes(key), ...more });
   return create(schema.requestOp, { request_delete_range });
 }
 
@@ -83,7 +86,7 @@ export async function openMember(options: MemberOptions = {}) {
     () => ({ request }) as Peers,
     () => others.map((_, slot) => bootOf(slot)),
   );
-  const resident = [startingWith(bytesOf("service/"))];
+  const resident = [prefixInterval(toBytes("service/"))];
   const files = journal.openStoreFiles({ sealKey, resident, fetchValues: client.fetchValues });
   const machine = createStateMachine({ ...storeOptions, ...options.quota, values: files.values });
   const followers: ReturnType<typeof createStateMachine>[] = [];
@@ -113,7 +116,7 @@ export async function openMember(options: MemberOptions = {}) {
 
   async function transact(txn: Partial<schema.TxnRequest>): Promise<schema.TxnResponse> {
     const text = encodeText(schema.txnRequest, create(schema.txnRequest, txn));
-    return decode(schema.txnResponse, bytesIn(await command("etcd/txn", text)));
+    return decode(schema.txnResponse, encodeLatin1(await command("etcd/txn", text)));
   }
 
   /** @returns null if the disk refuses it */
@@ -123,7 +126,7 @@ export async function openMember(options: MemberOptions = {}) {
     return state && { at, membership, tree: treeOf(index), state };
   }
 
-  const find = (key: string) => versionAt(machine.store().data, bytesOf(key), Infinity);
+  const find = (key: string) => versionAt(machine.store().data, toBytes(key), Infinity);
   const member = {
     ...opened,
     directory,
@@ -159,7 +162,7 @@ export async function openMember(options: MemberOptions = {}) {
       return snapshot;
     },
     answer: (payload: Uint8Array) =>
-      answerFileRequest(payload, { files, data: machine.store().data }),
+      handleFileRequest(payload, { files, data: machine.store().data }),
     list: (ending: string) => readdirSync(directory).filter((name) => name.endsWith(ending)),
     measure: (ending: string): number =>
       member.list(ending).reduce((sum, name) => {
@@ -168,7 +171,7 @@ export async function openMember(options: MemberOptions = {}) {
   };
   const { snapshot } = journal.recovered;
   if (snapshot !== null) await restore(snapshot);
-  else await execute(raiseRequest(options.version ?? withManifests));
+  else await execute(encodeRaiseVersion(options.version ?? manifestsVersion));
   return member;
 }
 

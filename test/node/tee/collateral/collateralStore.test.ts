@@ -168,7 +168,7 @@ test("a PCCS that changes the protocol in place of an answer is asked again", as
     isLying ? lie : honestly(question),
   );
   const { clock, usable } = storeAt(pccs, temporaryFolder());
-  await expect(usable()).rejects.toThrow("it ended without an HTTP answer");
+  await expect(usable()).rejects.toThrow("it ended without an HTTP response");
   isLying = false;
   clock.ms += 60_000;
   expect((await usable()).atMs).toBe(clock.dateMs);

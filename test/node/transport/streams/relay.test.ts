@@ -2,8 +2,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
+  createLocalEnd,
   createPieceReader,
-  plainEnd,
   readLine,
 } from "../../../../node/src/transport/streams/ends.ts";
 import { createPacer, relay } from "../../../../node/src/transport/streams/relay.ts";
@@ -53,7 +53,7 @@ test("a relay pauses once the turn's share is used up, until it is resumed", asy
   const source = call(await serve((socket) => socket.resume().end(Buffer.alloc(bytes))));
   const sink = call(await serve((socket) => socket.resume().end()));
   const copiedInTurns = [0];
-  await relay(plainEnd(source), plainEnd(sink), {
+  await relay(createLocalEnd(source), createLocalEnd(sink), {
     pacer: {
       spend: () => false,
       later: (resume) =>

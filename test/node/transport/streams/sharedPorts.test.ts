@@ -5,7 +5,7 @@ import {
   readPortRange,
   readSharedPorts,
 } from "../../../../node/src/config/sharedPorts.ts";
-import { memberVariables } from "../../../../node/src/transport/streams/sharedPorts.ts";
+import { formatMemberVariables } from "../../../../node/src/transport/streams/sharedPorts.ts";
 
 test("a shared port leads to the same port, another one, or one for each slot", () => {
   expect(readSharedPorts("db:5432, db:8008=8009,my-cache:1=6000+slot")).toEqual([
@@ -42,10 +42,10 @@ test("FRONT_PORTS is a range that excludes the node's ports and the shared ports
 test("a program gets a host name only if /etc/hosts has it for every slot", () => {
   const lines = Array.from({ length: 256 }, (_, slot) => `127.77.0.${slot}\tmy-db${slot}.cluster`);
   const member = { names: ["my-db", "my-db"], network: "127.77.0", slot: 2 };
-  expect(memberVariables({ ...member, hosts: lines.join("\n") })).toBe(
+  expect(formatMemberVariables({ ...member, hosts: lines.join("\n") })).toBe(
     "MEMBER_SLOT=2\nMEMBER_ADDRESS=127.77.0.2\nMY_DB_HOST=my-db2.cluster\n",
   );
-  expect(memberVariables({ ...member, hosts: `# ${lines.join("\n")}` })).toContain(
+  expect(formatMemberVariables({ ...member, hosts: `# ${lines.join("\n")}` })).toContain(
     "MY_DB_HOST=127.77.0.2\n",
   );
 });

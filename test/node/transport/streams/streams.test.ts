@@ -184,11 +184,11 @@ test("a key without an attested channel can neither open nor receive a stream", 
   const asStranger = createDial({
     identity,
     limits,
-    wayTo: () => ({ boot: b.boot, peerEndpoint }),
+    findRoute: () => ({ boot: b.boot, peerEndpoint }),
   });
   expect(await asStranger(bob, "db ")).toBe("unreachable");
   const boot = { member: bob, bootKey: otherKey };
-  const toStranger = createDial({ ...a, limits, wayTo: () => ({ boot, peerEndpoint }) });
+  const toStranger = createDial({ ...a, limits, findRoute: () => ({ boot, peerEndpoint }) });
   expect(await toStranger(bob, "db ")).toBe("unreachable");
   expect(b.counted("streams_total db exit opened")).toBe(0);
 });
@@ -214,7 +214,7 @@ test("a boot of a release without streams is tried once and sent nothing", async
   const dial = createDial({
     identity,
     limits: defaultLimits,
-    wayTo: () => ({ boot, peerEndpoint }),
+    findRoute: () => ({ boot, peerEndpoint }),
   });
   expect([await dial(bob, "db "), await dial(bob, "db ")]).toEqual(["old-release", "old-release"]);
   expect(tries).toBe(1);

@@ -45,7 +45,7 @@ export async function startSide(self: MemberId, limits: Partial<Limits> = {}) {
     identity: peer.identity,
     self,
     access: peer.peers.forStreams,
-    bootOf: (member) => boots.get(member) ?? null,
+    findBoot: (member) => boots.get(member) ?? null,
     count: (name, labels, by = 1) => {
       const key = [name, ...Object.values(labels ?? {})].join(" ");
       counts.set(key, (counts.get(key) ?? 0) + by);

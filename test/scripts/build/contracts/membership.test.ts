@@ -18,11 +18,11 @@ import { foundry } from "viem/chains";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import {
+  createSubtreeLookup,
   emptyFrontier,
   extend,
-  pathOf,
+  inclusionPath,
   rootOf,
-  subtreesOf,
 } from "../../../../node/src/consensus/checkpoints/merkle.ts";
 import { type Entry, makeEntry } from "../../../../node/src/consensus/state/entry.ts";
 import { noHash, term } from "../../../../node/src/consensus/state/ids.ts";
@@ -151,9 +151,9 @@ test("the receipt verifier accepts entries and keys under a checkpoint that a qu
   const certificate = [0b011n, concatHex(signatures)] as const;
 
   const hashAt = (index: number) => hashes[index - 1] ?? noHash;
-  const subtrees = subtreesOf(emptyFrontier, hashAt, sha256Tree);
+  const subtrees = createSubtreeLookup(emptyFrontier, hashAt, sha256Tree);
   for (const [at, entry] of entries.entries()) {
-    const path = pathOf({ index: entry.index, size: 5 }, subtrees, sha256Tree);
+    const path = inclusionPath({ index: entry.index, size: 5 }, subtrees, sha256Tree);
     const previous = hashes[at - 1] ?? noHash;
     const receipt = [
       BigInt(entry.index),

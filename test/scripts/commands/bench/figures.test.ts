@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { reportOf } from "../../../../scripts/commands/bench/report.ts";
+import { formatReport } from "../../../../scripts/commands/bench/report.ts";
 import type { Measurement } from "../../../../scripts/lab/bench/throughput.ts";
 import { combine } from "../../../../scripts/lab/bench/throughput.ts";
 import { percentile } from "../../../../scripts/lib/percentile.ts";
@@ -39,7 +39,7 @@ test("runs of one load are combined: medians, the most of all, the sum of failur
 });
 
 test("the comparison sets each load against the same load of the other", () => {
-  const report = reportOf({
+  const report = formatReport({
     measurements: [
       measurement({}),
       measurement({ subject: "theirs", perSecond: 400, latencyMs: { p50: 2, p99: 2, max: 2 } }),

@@ -10,7 +10,7 @@ import { type Fault, faults } from "../../../../scripts/lab/bench/recovery/fault
 import { measureRecovery } from "../../../../scripts/lab/bench/recovery/measure.ts";
 import { openPeerNetwork } from "../../../../scripts/lab/bench/recovery/network.ts";
 import { formatRecovery } from "../../../../scripts/lab/bench/recovery/report.ts";
-import type { Subject } from "../../../../scripts/lab/bench/subject.ts";
+import type { BenchSystem } from "../../../../scripts/lab/bench/subject.ts";
 import { ownersAreKnown } from "../../../../scripts/local/network/owner.ts";
 import { listen } from "../../../../scripts/local/network/peerProxy.ts";
 import { patience } from "../../../support/patience.ts";
@@ -23,7 +23,7 @@ const refuses: RequestListener = (_request, response) => void response.writeHead
 const hangs: RequestListener = () => undefined;
 
 /** The first member leads. */
-async function subjectOf(...members: readonly RequestListener[]): Promise<Subject> {
+async function subjectOf(...members: readonly RequestListener[]): Promise<BenchSystem> {
   const urls = await Promise.all(members.map(serveHttp));
   const target = (position: number) =>
     ({ url: urls[position] ?? "", method: "POST", body: null }) as const;
@@ -35,8 +35,8 @@ async function subjectOf(...members: readonly RequestListener[]): Promise<Subjec
     leader: async () => 0,
     write: target,
     localRead: target,
-    writtenAt: at,
-    shownAt: at,
+    writePosition: at,
+    visiblePosition: at,
     signal: async () => undefined,
     restart: async () => undefined,
     ready: async () => undefined,

@@ -31,7 +31,7 @@ test("a removal whose answer got lost was taken all the same, once nothing is le
     nowNs: () => 0,
     signal: ending.signal,
   });
-  expect(await client.becomesWell(60_000)).toBe(true);
+  expect(await client.becomesHealthy(60_000)).toBe(true);
   ending.abort();
   expect(await client.settled()).toMatchObject({ running: 2, left: [], unasked: [] });
 });

@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { type Member, openTunnel } from "../../../../scripts/operations/connect/tunnel.ts";
-import { pinOf } from "../../../../scripts/operations/verify/channel.ts";
+import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
 import { listenLocally, portOf } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";
@@ -25,7 +25,7 @@ async function startMember(name: string, health: Health = "healthy") {
     else if (state.health === "cut off") response.writeHead(503).end('{"detail":"no leader"}');
   });
   const endpoint = `https://${host}:${await listenLocally(server)}`;
-  return Object.assign(state, { endpoint, pin: pinOf(tlsKey) });
+  return Object.assign(state, { endpoint, pin: formatPin(tlsKey) });
 }
 
 async function open(members: readonly Member[], verified = members) {

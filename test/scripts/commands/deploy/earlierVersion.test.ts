@@ -19,7 +19,7 @@ import {
   missingContracts,
 } from "../../../../scripts/operations/deploy/contracts.ts";
 import type { Address, Deployment } from "../../../../scripts/operations/deploy/deployment.ts";
-import { votesOf } from "../../../../scripts/operations/deploy/votes.ts";
+import { findVoteContracts } from "../../../../scripts/operations/deploy/votes.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { transact } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -78,7 +78,7 @@ test.for(releasedBuilds().map((build, at) => [at, build] as const))(
     const [{ address: receiptVerifier }, { address: jobBook }] = jobs;
     const [{ address: token }, { address: governance }] = votes;
     expect(located.contracts).toEqual({ receiptVerifier, jobBook, token, governance });
-    expect(votesOf(located)?.timelock).toBe(computeTimelockAddress(governance));
+    expect(findVoteContracts(located)?.timelock).toBe(computeTimelockAddress(governance));
     expect(await missingContracts(rpc, located)).toEqual([]);
   },
 );

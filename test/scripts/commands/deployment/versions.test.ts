@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { deploymentsOn } from "../../../../node/src/services/deployments/index.ts";
 import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
 import { rollBack } from "../../../../scripts/operations/deployments/rollBack.ts";
-import { versionsOf } from "../../../../scripts/operations/deployments/tables.ts";
+import { showVersions } from "../../../../scripts/operations/deployments/tables.ts";
 import { createFleet, image } from "../../../node/services/deployments/fleet.ts";
 
 async function afterUpdate(): Promise<Pick<Cluster, "call">> {
@@ -20,7 +20,7 @@ async function afterUpdate(): Promise<Pick<Cluster, "call">> {
 }
 
 test("each version is listed with its changes, of which the number of replicas is none", async () => {
-  const { text } = await versionsOf(await afterUpdate(), "web");
+  const { text } = await showVersions(await afterUpdate(), "web");
   expect(text.split("\n").slice(1)).toEqual([
     expect.stringMatching(/^2, runs now /),
     '  - env.A: "1"',

@@ -17,11 +17,17 @@ import {
   readGovernanceAddresses,
 } from "../../../../scripts/contracts/governance.ts";
 import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
-import { chainTime, isOfEarlierRelease } from "../../../../scripts/operations/governance/ask.ts";
-import { sourceOf } from "../../../../scripts/operations/governance/sources.ts";
-import { accountOf, endow } from "../../../../scripts/operations/jobs/account.ts";
-import { feeLimitOf, fund } from "../../../../scripts/operations/jobs/book.ts";
-import { finish } from "../../../../scripts/operations/jobs/finish.ts";
+import {
+  isLegacyGovernance,
+  readChainTime,
+} from "../../../../scripts/operations/governance/ask.ts";
+import { toEventSource } from "../../../../scripts/operations/governance/sources.ts";
+import {
+  createAccount,
+  fundOnDevelopmentChain,
+} from "../../../../scripts/operations/jobs/account.ts";
+import { fundJob, readFeeLimit } from "../../../../scripts/operations/jobs/book.ts";
+import { settleJob } from "../../../../scripts/operations/jobs/finish.ts";
 import type { Market } from "../../../../scripts/operations/worker/market.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -91,20 +97,20 @@ test("its stakes wait for 21 days, and anew with each that is added", async () =
 test("members follow it by the events that it had, and its jobs take no limit for their fee", async () => {
   const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   const parts = await partsOf();
-  expect(await isOfEarlierRelease({ rpc, parts })).toBe(true);
-  const named = (isEarlier: boolean) => JSON.stringify(sourceOf(parts, "governor", isEarlier));
+  expect(await isLegacyGovernance({ rpc, parts })).toBe(true);
+  const named = (isEarlier: boolean) => JSON.stringify(toEventSource(parts, "governor", isEarlier));
   expect(named(true)).not.toContain("ProposalExtended");
   expect(named(false)).toContain("ProposalExtended");
-  expect(await feeLimitOf(rpc, jobBook)).toBeNull();
+  expect(await readFeeLimit(rpc, jobBook)).toBeNull();
 });
 
 test("a reward that members share is its creator's there, a day after the job's time", async () => {
   const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
-  const account = accountOf(`0x${"c1".repeat(32)}`, rpc);
-  await endow(account, rpc);
-  const deadline = (await chainTime(rpc)) + 600;
+  const account = createAccount(`0x${"c1".repeat(32)}`, rpc);
+  await fundOnDevelopmentChain(account, rpc);
+  const deadline = (await readChainTime(rpc)) + 600;
   const terms = { reward: 10n ** 18n, deadline, reviewSeconds: 60, inputCid: "" };
-  const id = await fund(account, jobBook, { ...terms, descriptionHash: salt });
+  const id = await fundJob(account, jobBook, { ...terms, descriptionHash: salt });
   const outcome = JSON.stringify({ outcome: "halved", worker: somebody });
   const market = {
     ask: async () => ({
@@ -115,7 +121,7 @@ test("a reward that members share is its creator's there, a day after the job's 
     proof: async () =>
       JSON.stringify({ held: { value: { base64: Buffer.from(outcome).toString("base64") } } }),
   } as unknown as Market;
-  const settle = () => finish({ market, account, rpc, book: jobBook }, id);
+  const settle = () => settleJob({ market, account, rpc, book: jobBook }, id);
   await expect(settle()).rejects.toThrow("refunds the creator a day after deadline and review");
   await pass(days + 700);
   const before = await account.balance();

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseJobOptions } from "../../../../scripts/commands/job/cli.ts";
-import { startsOf } from "../../../../scripts/operations/jobs/schedule.ts";
+import { computeStartTimes } from "../../../../scripts/operations/jobs/schedule.ts";
 
 const post = (...options: readonly string[]) =>
   parseJobOptions(["post", "--module", "a.wasm", "--reward", "1", ...options]);
@@ -35,7 +35,7 @@ test("paid runs have a count, and end while members still keep their files", () 
   expect(() => post("--not-before", "2001-01-01")).toThrow("a time in the future");
   const starts = (times: string) => {
     const { task } = post("--every", "night", "--times", times, "--time-zone", "UTC");
-    return task.kind === "series" ? startsOf(task, task.wanted) : [];
+    return task.kind === "series" ? computeStartTimes(task, task.wanted) : [];
   };
   expect(starts("3").map((seconds) => seconds % 86_400)).toEqual([10_800, 10_800, 10_800]);
   expect(() => starts("31")).toThrow("for 30 days");

@@ -87,10 +87,10 @@ test("a receipt neither draws on the terminal nor adds a verdict of its own", as
 });
 
 test.each([
-  ["", "expected a receipt, as GET /receipts/{index} answers it: it is empty"],
+  ["", "expected a receipt, as GET /receipts/{index} returns it: it is empty"],
   [
     "<html>",
-    "expected a receipt, as GET /receipts/{index} answers it: it is not JSON: unexpected `<` at line 1, column 1",
+    "expected a receipt, as GET /receipts/{index} returns it: it is not JSON: unexpected `<` at line 1, column 1",
   ],
   [
     '{"title":"a","code":"receipt.notYet","detail":"try again","outcome":"definite"}',
@@ -121,7 +121,7 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => [receiptFile, "--contract", "0x12"], /Expected 0x and 40 hex digits/],
   [() => [receiptFile, "--rpc", "http://127.0.0.1:1"], /--rpc needs --contract/],
   [() => [receiptFile, "--roster", rosterFile, "--save-roster", "x"], /without --roster/],
-  [() => [receiptFile, "--roster", receiptFile], /receipt\.json is no saved roster: .*/],
+  [() => [receiptFile, "--roster", receiptFile], /receipt\.json is not a saved roster: .*/],
   [() => [receiptFile, "--roster", firstRosterFile], /first\.json was saved by build d805584/],
   [() => [join(directory, "none"), "--roster", rosterFile], /none: there is no such file/],
   [() => [receiptFile, "--data-dir", directory], /there is no local cluster in .*--roster FILE/],

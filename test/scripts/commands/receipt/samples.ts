@@ -4,11 +4,11 @@ import { createCheckpointSignerRecoverer } from "../../../../node/src/chain/sign
 import { hash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { createCertificates } from "../../../../node/src/runtime/proofs/certificates.ts";
-import { type Proof, written } from "../../../../node/src/runtime/proofs/proof.ts";
+import { type Proof, toProofJson } from "../../../../node/src/runtime/proofs/proof.ts";
 import type { Receipt } from "../../../../node/src/runtime/proofs/receipt.ts";
 import { createReceipts } from "../../../../node/src/runtime/proofs/receipts.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import type { SavedRoster } from "../../../../scripts/operations/receipts/roster.ts";
 import { raising, storeOptions } from "../../../support/raising.ts";
@@ -65,9 +65,9 @@ const stateHash = hash(Buffer.from(finish(state.hash()), "latin1").toString("hex
 export async function proofOf(key: string, signers: readonly number[] = [0, 1, 5]): Promise<Proof> {
   const certificate = await certificateBy(signers, { ...checkpointOf(entries, 30), stateHash });
   const replica = replicaIn({ entries, certificate, roster: rosterIn(slots) });
-  const proven = state.prove(bytesOf(key));
+  const proven = state.prove(toBytes(key));
   if (proven === null) throw new Error("the state was hashed");
-  return written({ ...proven, certified: certificatesOf(replica).shown(certificate) });
+  return toProofJson({ ...proven, certified: certificatesOf(replica).format(certificate) });
 }
 
 function certificatesOf(replica: Replica, contractVersion = 2) {

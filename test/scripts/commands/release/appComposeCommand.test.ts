@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import { mkdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { templateOf } from "../../../../scripts/operations/release/appCompose.ts";
-import { composeHashOf } from "../../../../scripts/operations/release/composeHash.ts";
+import { buildTemplate } from "../../../../scripts/operations/release/appCompose.ts";
+import { computeComposeHash } from "../../../../scripts/operations/release/composeHash.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { runCommand } from "../../run.ts";
 import { digest, releaseOf } from "./samples.ts";
@@ -17,8 +17,8 @@ const written = join(folder, "app-compose.json");
 
 beforeAll(async () => {
   const composeFile = await readFile("compose/dstack.yaml", "utf8");
-  const template = Buffer.from(templateOf(composeFile, `x/y@${digest}`));
-  const recorded = { ...releaseOf("1.0.0"), templateHash: composeHashOf(template) };
+  const template = Buffer.from(buildTemplate(composeFile, `x/y@${digest}`));
+  const recorded = { ...releaseOf("1.0.0"), templateHash: computeComposeHash(template) };
   await mkdir(join(folder, "releases/1.0.0"), { recursive: true });
   await writeFile(join(folder, recorded.template), template);
   const changed = { ...recorded, version: "1.1.0", templateHash: "00".repeat(32) };

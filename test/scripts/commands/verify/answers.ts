@@ -7,7 +7,10 @@ import { type Enclave, openEnclave } from "../../../../node/src/tee/own/enclave.
 import { createPresenter } from "../../../../node/src/tee/own/present.ts";
 import type { Certificate } from "../../../../node/src/tee/quote/certificates.ts";
 import { unverifiable } from "../../../../node/src/tee/quote/quote.ts";
-import type { Presented, Standards } from "../../../../scripts/operations/verify/evidenceTypes.ts";
+import type {
+  AttestationPolicy,
+  PresentedEvidence,
+} from "../../../../scripts/operations/verify/evidenceTypes.ts";
 import {
   admissionOf,
   chainOf,
@@ -47,15 +50,15 @@ export async function attestation(
   return present(asked);
 }
 
-export function presented({ wallet, instanceId }: Enclave, answer: Attestation): Presented {
+export function presented({ wallet, instanceId }: Enclave, answer: Attestation): PresentedEvidence {
   return { member: { id: wallet.address, instanceId }, nonce, answer };
 }
 
 export async function standardsOf(
   chain: TestChain,
   { root, collateral }: { readonly root: Certificate; readonly collateral: Collateral },
-  change: Partial<Standards> & { readonly admission?: Partial<Admission> } = {},
-): Promise<Standards> {
+  change: Partial<AttestationPolicy> & { readonly admission?: Partial<Admission> } = {},
+): Promise<AttestationPolicy> {
   const { admission, ...rest } = change;
   const { blockAt, state } = chain;
   return {

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import { examine } from "../../../../scripts/operations/verify/examine.ts";
-import { gather } from "../../../../scripts/operations/verify/gather.ts";
-import { tableOf } from "../../../../scripts/operations/verify/report.ts";
+import { queryMembers } from "../../../../scripts/operations/verify/gather.ts";
+import { formatReport } from "../../../../scripts/operations/verify/report.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import { onChain, records, statusBy } from "./samples.ts";
@@ -22,9 +22,9 @@ test("a lying node neither paints over the verdict nor adds one", async () => {
     response.writeHead(isStatus ? 200 : 500).end(JSON.stringify(lie));
   });
   const cluster = { ...onChain, members: records.map((record) => ({ ...record, endpoint })) };
-  const gathered = await gather(cluster, { nodeUrl: null, timeoutMs: patienceMs });
+  const gathered = await queryMembers(cluster, { nodeUrl: null, timeoutMs: patienceMs });
   const examination = { cluster, nodeUrl: null, timeoutMs: patienceMs, words: [] };
-  const table = tableOf({
+  const table = formatReport({
     verdict: await examine(gathered, { ...examination, standards: {} as never }),
     place: {
       endpoints: [],

@@ -7,7 +7,10 @@ import {
 } from "../../../../node/src/consensus/state/ids.ts";
 import type { MemberRecord } from "../../../../node/src/runtime/ports.ts";
 import type { ClusterOnChain } from "../../../../scripts/operations/verify/contract.ts";
-import type { MembersAnswer, StatusAnswer } from "../../../../scripts/operations/verify/node.ts";
+import type {
+  MembersResponse,
+  StatusResponse,
+} from "../../../../scripts/operations/verify/node.ts";
 import {
   addressIn,
   genesis,
@@ -49,7 +52,7 @@ export const onChain: ClusterOnChain = {
   block: { number: 9n, hash: `0x${"ee".repeat(32)}`, timestampMs: 1_700_000_000_000 },
 };
 
-export function statusBy(slot: number, change: Partial<StatusAnswer> = {}): StatusAnswer {
+export function statusBy(slot: number, change: Partial<StatusResponse> = {}): StatusResponse {
   return {
     node: { slot, wallet: addressIn(slot), bootKey: bootKeyOf(slot) },
     role: slot === 1 ? "leader" : "follower",
@@ -63,7 +66,7 @@ export function statusBy(slot: number, change: Partial<StatusAnswer> = {}): Stat
 }
 
 /** @param keys by slot: the valid boots according to the log, where they differ from the contract's */
-export function membersSaid(keys: Readonly<Record<number, BootKey>> = {}): MembersAnswer {
+export function membersSaid(keys: Readonly<Record<number, BootKey>> = {}): MembersResponse {
   return records.map(({ slot, tokenId, id, instanceId, endpoint, bootKey: key }) => ({
     slot,
     tokenId: tokenId.toString(),

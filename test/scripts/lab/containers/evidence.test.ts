@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { reportsIn } from "../../../../scripts/lab/containers/evidence.ts";
+import { parseNodeReports } from "../../../../scripts/lab/containers/evidence.ts";
 
 const line = (said: Readonly<Record<string, unknown>>) => JSON.stringify({ pid: 1, ...said });
 const start = line({ version: "0.1.0", msg: "starting" });
@@ -8,7 +8,7 @@ const printed = (...lines: readonly string[]) => ({ stdout: `${lines.join("\n")}
 
 test("two boots of a container are told apart although they share a process id", () => {
   const log = printed(start, election(3), election(4), start, election(4));
-  expect(reportsIn("node1", log).elections).toEqual([
+  expect(parseNodeReports("node1", log).elections).toEqual([
     { node: "node1", boot: "boot 1", term: 3 },
     { node: "node1", boot: "boot 1", term: 4 },
     { node: "node1", boot: "boot 2", term: 4 },
@@ -18,18 +18,18 @@ test("two boots of a container are told apart although they share a process id",
 test("deliberate exits and crashes are both reported", () => {
   const ended = line({ exitCode: 70, why: "the logs differ", msg: "ending" });
   const stderr = "TypeError: no\n    at x.js:1\n\nNode.js v24.1.0\n";
-  expect(reportsIn("node2", { ...printed(start, ended), stderr }).endings).toEqual([
+  expect(parseNodeReports("node2", { ...printed(start, ended), stderr }).endings).toEqual([
     { node: "node2", exitCode: 70, why: "the logs differ" },
     { node: "node2", exitCode: 1, why: "TypeError: no" },
   ]);
 });
 
 test("a log that does not begin with a start line is rejected", () => {
-  expect(() => reportsIn("node3", printed(election(2)))).toThrow(
+  expect(() => parseNodeReports("node3", printed(election(2)))).toThrow(
     "node3's log does not begin with its start",
   );
 });
 
 test("a container that never started has no elections or exits", () => {
-  expect(reportsIn("node1-clone", printed())).toEqual({ elections: [], endings: [] });
+  expect(parseNodeReports("node1-clone", printed())).toEqual({ elections: [], endings: [] });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { baseSchema, modelOf } from "../../../../scripts/lab/containers/model.ts";
+import { baseSchema, buildComposeModel } from "../../../../scripts/lab/containers/model.ts";
 import { placeOf } from "../../../../scripts/lab/containers/place.ts";
 
 const common = { image: "dstack-cluster:x", user: "1000:1000", read_only: true };
@@ -83,7 +83,7 @@ const options = {
 };
 /** The model as compose reads it. */
 const modelWith = (change: Partial<typeof options> | { readonly rpcUrlOf: null }) =>
-  JSON.parse(JSON.stringify(modelOf(base, { ...options, ...change }))) as Model;
+  JSON.parse(JSON.stringify(buildComposeModel(base, { ...options, ...change }))) as Model;
 const model = modelWith({});
 
 function service(name: string): Service {

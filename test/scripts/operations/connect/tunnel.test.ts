@@ -15,7 +15,7 @@ import {
   openTunnel,
   type TrustedMembers,
 } from "../../../../scripts/operations/connect/tunnel.ts";
-import { pinOf } from "../../../../scripts/operations/verify/channel.ts";
+import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
 import { createAuthority } from "../../../support/authority.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { listenLocally, portOf } from "../../../support/servers.ts";
@@ -42,7 +42,7 @@ async function startMember(name: string): Promise<Member & { heard: () => number
   const server = createServer({ cert, key, ALPNProtocols: ["h2", "http/1.1"], ...asking }, answer);
   return {
     endpoint: `https://${host}:${await listenLocally(server)}`,
-    pin: pinOf(tlsKey),
+    pin: formatPin(tlsKey),
     heard: () => heard,
   };
 }

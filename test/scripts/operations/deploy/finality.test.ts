@@ -12,7 +12,7 @@ import {
 import { main } from "../../../../scripts/commands/deploy/main.ts";
 import { readDeployment } from "../../../../scripts/operations/deploy/deployment.ts";
 import { type App, awaitFinality, toApp } from "../../../../scripts/operations/deploy/finality.ts";
-import { lookAtFinality } from "../../../../scripts/operations/doctor/finality.ts";
+import { checkFinality } from "../../../../scripts/operations/doctor/finality.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -27,7 +27,7 @@ let options: readonly string[];
 const hashOf = (digits: string) => `0x${digits.repeat(32)}` as const;
 /** Base needs 20 minutes for this. */
 const finalize = () => anvil.rpc("anvil_mine", [64, 19]);
-const verdict = async (at = rpc) => (await lookAtFinality(at, app))[0];
+const verdict = async (at = rpc) => (await checkFinality(at, app))[0];
 
 beforeAll(async () => {
   anvil = await startAnvil({ chainId: 8_453 });

@@ -10,7 +10,7 @@ import type { DesiredState, Step } from "../../../../scripts/operations/deploy/p
 import { readChain } from "../../../../scripts/operations/deploy/readChain.ts";
 import { sendSteps } from "../../../../scripts/operations/deploy/sendSteps.ts";
 import type { Receipt, Signer } from "../../../../scripts/operations/deploy/signer.ts";
-import { votesOf } from "../../../../scripts/operations/deploy/votes.ts";
+import { findVoteContracts } from "../../../../scripts/operations/deploy/votes.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { deployKms, type Kms } from "../../../support/kms.ts";
 import { transact } from "../../../support/membership.ts";
@@ -214,7 +214,7 @@ test("no vote to mint a token is proposed while a member that has one is being r
   const members = { node1: other, node2: next };
   const replaced = { ...wanted, deployment: { ...deployment, members, lost: [old] } };
   const found = await readChain(rpc, replaced, { isDeployed: false, owner });
-  const timelock = votesOf(deployment)?.timelock ?? owner;
+  const timelock = findVoteContracts(deployment)?.timelock ?? owner;
   const planWhile = (standing: "active" | "pending" | "left", staying: readonly Address[]) => {
     const nodes = new Map([
       [other, { standing: "active", tokenId: 1n }],

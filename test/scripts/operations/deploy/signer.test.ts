@@ -52,7 +52,7 @@ test("an account with a pending transaction is refused, because it may be the sa
   await anvil.rpc("evm_setAutomine", [false]);
   onTestFinished(() => anvil.rpc<void>("evm_setAutomine", [true]));
   await payMyself();
-  await expect(signerAt()).rejects.toThrow(/has a transaction under way, with nonce \d+: run this/);
+  await expect(signerAt()).rejects.toThrow(/has a pending transaction, with nonce \d+: run this/);
   await anvil.rpc("evm_mine");
   await signerAt();
 });

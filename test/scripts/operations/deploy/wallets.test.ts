@@ -55,7 +55,7 @@ test("a reachable node reports its wallet, and a node behind a gateway needs its
   const started = await find(null, { node2: instance });
   const url = `https://${instance}-8080s.gate.invalid`;
   expect(started.unknown).toEqual({
-    node2: expect.stringContaining(`${url} does not tell its wallet: `),
+    node2: expect.stringContaining(`${url} does not report its wallet: `),
   });
 });
 
@@ -64,7 +64,7 @@ test("an instance id without a URL reports what the member's file lacks", async 
   await writeFile(join(folder, "node1.env"), "ENDPOINT=https://{instanceId}.{gatewayDomain}\n");
   const { unknown } = await find(null, { node1: instance }, folder);
   expect(Object.values(unknown)).toContainEqual(
-    expect.stringMatching(/node1.env does not tell where it is: GATEWAY_DOMAIN: not set/),
+    expect.stringMatching(/node1.env does not give its URL: GATEWAY_DOMAIN: not set/),
   );
 });
 
@@ -91,7 +91,7 @@ test("a malformed wallet address is not stored", async () => {
   status = { node: { wallet: "0xA1" } };
   expect(await find(null)).toMatchObject({
     members: { node1: null },
-    unknown: { node1: expect.stringContaining("does not tell its wallet") },
+    unknown: { node1: expect.stringContaining("does not report its wallet") },
   });
 });
 

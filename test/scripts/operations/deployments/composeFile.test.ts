@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { deploymentSpec } from "../../../../node/src/services/deployments/spec.ts";
-import { deploymentsIn } from "../../../../scripts/operations/deployments/composeFile.ts";
-import { diffText } from "../../../../scripts/operations/deployments/diff.ts";
+import { parseComposeProject } from "../../../../scripts/operations/deployments/composeFile.ts";
+import { formatDiff } from "../../../../scripts/operations/deployments/diff.ts";
 import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
-import { requestFor } from "../../../../scripts/operations/deployments/request.ts";
+import { buildRequest } from "../../../../scripts/operations/deployments/request.ts";
 
 /** As Compose 2.26 prints it. */
 const project = {
@@ -58,7 +58,7 @@ const project = {
 
 test("each service becomes a deployment, after those that it depends on", () => {
   const { web, db } = project.services;
-  expect(deploymentsIn({ ...project, services: { web, db } })).toMatchObject([
+  expect(parseComposeProject({ ...project, services: { web, db } })).toMatchObject([
     {
       name: "db",
       entrypoint: ["run"],
@@ -92,7 +92,7 @@ test("each service becomes a deployment, after those that it depends on", () => 
 });
 
 test("a plain service has no field that members of version 0.1.0 cannot read", () => {
-  const [plain] = deploymentsIn({ services: { web: { image: "web:1", entrypoint: null } } });
+  const [plain] = parseComposeProject({ services: { web: { image: "web:1", entrypoint: null } } });
   expect(JSON.stringify(plain)).not.toMatch(/entrypoint|executable|volumes|stopGraceMs/);
 });
 
@@ -111,11 +111,11 @@ test.each([
   [{ deploy: { resources: { reservations: {} } } }, "resources.reservations: not supported"],
   [{ networks: { back: null } }, "web.networks.back: not supported"],
   [{ restart: "on-failure:3" }, "web.restart: not supported, except for no, always"],
-  [{ depends_on: { web: {} } }, "web wait in a circle"],
+  [{ depends_on: { web: {} } }, "web depend on each other"],
   [{ image: undefined }, "services.web.image: expected one"],
 ])("%j is refused by name", (its, why) => {
   const services = { db: { image: "db:1", volumes: [data] }, web: { image: "web:1", ...its } };
-  expect(() => deploymentsIn({ services })).toThrow(why);
+  expect(() => parseComposeProject({ services })).toThrow(why);
 });
 
 test("settings that a Compose file omits are dropped unless it cannot express them, and the diff shows it", async () => {
@@ -132,14 +132,16 @@ test("settings that a Compose file omits are dropped unless it cannot express th
     seal: async () => "",
   };
   const web = { image: "web:2", environment: { A: "1" }, cap_drop: ["ALL"] };
-  const [{ name, ...settings } = { name: "", image: "" }] = deploymentsIn({ services: { web } });
-  const { changes, kept } = await requestFor(cluster, {
+  const [{ name, ...settings } = { name: "", image: "" }] = parseComposeProject({
+    services: { web },
+  });
+  const { changes, kept } = await buildRequest(cluster, {
     name,
     settings,
     secrets: {},
     isWhole: true,
   });
-  expect(diffText(name, changes).split("\n")).toEqual([
+  expect(formatDiff(name, changes).split("\n")).toEqual([
     "web changes:",
     '- image: "web:1"',
     '+ image: "web:2"',

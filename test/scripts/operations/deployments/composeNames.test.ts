@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { SpecInput } from "../../../../scripts/operations/deployments/composeFile.ts";
-import { warningsOfNames } from "../../../../scripts/operations/deployments/composeNames.ts";
+import { findHostNameWarnings } from "../../../../scripts/operations/deployments/composeNames.ts";
 
 const warningsOf = (settings: Partial<SpecInput>, neighbours = ["db"]) =>
-  warningsOfNames([{ name: "web", neighbours, whole: { image: "web:1", ...settings } }]);
+  findHostNameWarnings([{ name: "web", neighbours, whole: { image: "web:1", ...settings } }]);
 
 test.each([
   [{ env: { URL: "postgres://ann:secret@db/shop" } }, "URL"],

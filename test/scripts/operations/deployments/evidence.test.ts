@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import {
-  examineDeployment,
-  type Held,
-  judgeWord,
+  checkStatement,
+  type VerificationContext,
+  verifyDeployment,
 } from "../../../../scripts/operations/deployments/evidence.ts";
 
 const digest = `sha256:${"4f".repeat(32)}`;
@@ -20,7 +20,7 @@ const word = { ...cluster, member: "0xa", nonce: "aa", deployment, runs: [run] }
 
 function judge(its: object) {
   const text = JSON.stringify({ ...word, ...its });
-  const { steps, count } = judgeWord({ member: "0xa", text, step: "slot 0" }, asked);
+  const { steps, count } = checkStatement({ member: "0xa", text, step: "slot 0" }, asked);
   return { results: steps.map(({ result }) => result), count };
 }
 
@@ -57,6 +57,6 @@ test.each([
   ["names no member", []],
 ])("a response that %s is refused", async (_, members) => {
   const text = async () => JSON.stringify({ desired: {}, members });
-  const steps = await examineDeployment({ text }, "web", {} as Held);
+  const steps = await verifyDeployment({ text }, "web", {} as VerificationContext);
   expect(steps).toEqual([expect.objectContaining({ result: "failed", step: "answer" })]);
 });

@@ -3,9 +3,12 @@ import { RefusedError } from "../../../../node/client/index.ts";
 import { deploymentSpec } from "../../../../node/src/services/deployments/spec.ts";
 import { parseImageOptions } from "../../../../scripts/commands/deployment/cli.ts";
 import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
-import { requestFor, requireAccepted } from "../../../../scripts/operations/deployments/request.ts";
+import {
+  buildRequest,
+  requireAccepted,
+} from "../../../../scripts/operations/deployments/request.ts";
 
-import { wantedOf } from "../../../../scripts/operations/deployments/wanted.ts";
+import { parseDeploymentRequests } from "../../../../scripts/operations/deployments/wanted.ts";
 
 /** @param spec the spec of the deployment with that name; null if there is none */
 function clusterWith(spec: object | null) {
@@ -32,7 +35,7 @@ test("an existing deployment is sent only the given settings, and keeps the rest
     ports: [{ port: 80 }],
     resources: { cpu: 2, memoryMb: 64 },
   });
-  const { body, whole, kept } = await requestFor(clusterWith(before), wanted);
+  const { body, whole, kept } = await buildRequest(clusterWith(before), wanted);
   expect(body).toEqual(wanted.settings);
   expect(whole).toEqual({ ...before, image: "web:2", resources: { cpu: 1, memoryMb: 64 } });
   expect([...kept].sort()).toEqual(["env", "ports", "replicas", "resources.memoryMb"]);
@@ -41,9 +44,9 @@ test("an existing deployment is sent only the given settings, and keeps the rest
 test("a health check may use a port that the deployment already has", async () => {
   const before = deploymentSpec.parse({ image: "web:1", ports: [{ port: 80 }] });
   const settings = { image: "web:2", health: { kind: "tcp", port: 80 } } as const;
-  const { body } = await requestFor(clusterWith(before), { ...wanted, settings });
+  const { body } = await buildRequest(clusterWith(before), { ...wanted, settings });
   expect(body).toEqual(settings);
-  await expect(requestFor(clusterWith(null), { ...wanted, settings })).rejects.toThrow(
+  await expect(buildRequest(clusterWith(null), { ...wanted, settings })).rejects.toThrow(
     "health.port",
   );
 });
@@ -55,13 +58,13 @@ test.each([
   [["web:1", "--name", "Web"], "name: expected a name"],
 ])("an invalid spec is refused before anything is sent: %j", async (args, reason) => {
   const { image, ...given } = parseImageOptions(args);
-  const [first = wanted] = await wantedOf(image, given);
-  const asked = requestFor(clusterWith(null), first);
+  const [first = wanted] = await parseDeploymentRequests(image, given);
+  const asked = buildRequest(clusterWith(null), first);
   await expect(asked).rejects.toThrow(reason);
 });
 
 test("a new deployment keeps no settings, and has its secrets sealed", async () => {
-  const { whole, kept } = await requestFor(clusterWith(null), { ...wanted, secrets: { A: "1" } });
+  const { whole, kept } = await buildRequest(clusterWith(null), { ...wanted, secrets: { A: "1" } });
   expect([whole, kept]).toEqual([{ ...wanted.settings, sealedEnv: "sealed" }, []]);
 });
 

@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
-import { listText, textOf } from "../../../../scripts/operations/deployments/show.ts";
-import type { Shown } from "../../../../scripts/operations/deployments/wait.ts";
+import {
+  formatDeployment,
+  formatDeploymentList,
+} from "../../../../scripts/operations/deployments/show.ts";
+import type { DeploymentView } from "../../../../scripts/operations/deployments/wait.ts";
 
 const names = new Map([["0xa", "node2"]]);
 const own = { id: "9-0", slot: 1, member: "0xa", exitCode: null, restarts: 0, urls: [] };
@@ -16,16 +19,16 @@ test.each([
 ])('the health summary reads "%s"', (expected, replicas) => {
   const spec = { replicas: 3, image: "web:3", command: [], policy: { restart: "never" } };
   const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
-  const shown = { ...its, spec, replicas } as unknown as Shown;
-  expect(listText([shown])).toContain(`web   ${expected}  `);
-  expect(textOf(shown, names)).toContain(`healthy: ${expected}\n`);
+  const shown = { ...its, spec, replicas } as unknown as DeploymentView;
+  expect(formatDeploymentList([shown])).toContain(`web   ${expected}  `);
+  expect(formatDeployment(shown, names)).toContain(`healthy: ${expected}\n`);
 });
 
 test("an exited replica shows its exit code, and whether it is done", () => {
   const spec = { replicas: 2, image: "web:3", command: [], policy: { restart: "never" } };
   const replicas = [done, { ...done, member: "0xb", exitCode: 3 }];
   const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
-  const text = textOf({ ...its, spec, replicas } as unknown as Shown, names);
+  const text = formatDeployment({ ...its, spec, replicas } as unknown as DeploymentView, names);
   expect(text).toContain("9-0      node2   done, exit code 0    0\n");
   expect(text).toMatch(/9-0 {6}0xb {5}exited, exit code 3 {2}0$/);
 });
@@ -35,7 +38,7 @@ test.each([
   [{ command: ["anvil"] }, "runs: the image's entrypoint, if it has one, with anvil"],
 ])("a replica's command is shown: %j", (spec, line) => {
   const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
-  expect(textOf(shown as unknown as Shown, names)).toContain(line);
+  expect(formatDeployment(shown as unknown as DeploymentView, names)).toContain(line);
 });
 
 test("fronts, used deployments and volumes are shown", () => {
@@ -43,7 +46,7 @@ test("fronts, used deployments and volumes are shown", () => {
   const spec = { command: [], front: [{ at: 9_000, port: 80 }], uses: ["api"], volumes };
   const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
   expect(
-    textOf(shown as unknown as Shown, names)
+    formatDeployment(shown as unknown as DeploymentView, names)
       .split("\n")
       .slice(3),
   ).toEqual([

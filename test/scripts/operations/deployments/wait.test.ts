@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
 import {
-  adviceFor,
-  type Shown,
-  untilHealthy,
+  type DeploymentView,
+  formatAdvice,
+  waitUntilHealthy,
 } from "../../../../scripts/operations/deployments/wait.ts";
 
 const replica = {
@@ -29,7 +29,7 @@ async function waitFor(timeoutMs: number, ...looks: readonly object[]) {
   const said: string[] = [];
   const say = (line: string) => said.push(line.replace(/^\[.*\] /, ""));
   const cluster = { call: call as Cluster["call"], names: async () => new Map([["0xa", "node2"]]) };
-  const { problem } = await untilHealthy(cluster, "shop", { timeoutMs, say });
+  const { problem } = await waitUntilHealthy(cluster, "shop", { timeoutMs, say });
   return { problem, said };
 }
 
@@ -56,12 +56,14 @@ test("the wait ends at once, with a remedy, if no member has a container engine"
   expect((await wait(look, { replicas: [{ ...replica, state: "healthy" }] })).problem).toBe(
     waiting,
   );
-  expect(adviceFor({ ...shop, ...look } as unknown as Shown)).toContain("compose/workloads.yaml");
+  expect(formatAdvice({ ...shop, ...look } as unknown as DeploymentView)).toContain(
+    "compose/workloads.yaml",
+  );
 });
 
 test("the advice does not suggest logs if no replica ever ran", () => {
   const replicas = [{ ...replica, state: "exited", exitCode: null }];
-  expect(adviceFor({ ...shop, replicas } as unknown as Shown)).not.toContain("logs");
+  expect(formatAdvice({ ...shop, replicas } as unknown as DeploymentView)).not.toContain("logs");
 });
 
 test("the wait ends with the reason if a replica fails repeatedly", async () => {
@@ -107,7 +109,7 @@ test.each([
   (restart, exitCode, formerImage, expected) => {
     const replicas = [{ ...replica, state: "exited", exitCode }];
     const its = { ...shop, name: "shop", spec: { policy: { restart } }, replicas, formerImage };
-    const advice = adviceFor(its as unknown as Shown);
+    const advice = formatAdvice(its as unknown as DeploymentView);
     expect(advice).toContain(expected);
     expect(advice).toContain("deployment remove shop");
     expect(advice.includes("rollback")).toBe(formerImage !== null);

@@ -2,18 +2,18 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { isOfImage, parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
+import { isImageDeployment, parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
 import { parseImageOptions } from "../../../../scripts/commands/deployment/cli.ts";
 import {
-  type Wanted,
-  wantedOf,
-  withSpec,
+  addSpecOptions,
+  type DeploymentRequest,
+  parseDeploymentRequests,
 } from "../../../../scripts/operations/deployments/wanted.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 function wanted(...args: readonly string[]) {
   const { image, ...given } = parseImageOptions(args);
-  return wantedOf(image, given).then(([first]) => first as Wanted);
+  return parseDeploymentRequests(image, given).then(([first]) => first as DeploymentRequest);
 }
 
 test("what is said is sent, and nothing else", async () => {
@@ -125,7 +125,7 @@ test.each([
   [["--member", "node1=4f0c"], false],
   [[], false],
 ])("deploy %j is for the members of a cluster that runs: %s", (args, expected) => {
-  expect(isOfImage(args)).toBe(expected);
+  expect(isImageDeployment(args)).toBe(expected);
 });
 
 test.each([
@@ -142,7 +142,7 @@ test.each([
 test.each(["exec:sh -c 'test", "exec:curl localhost || exit 1"])(
   "--health %s is refused",
   (text) => {
-    const command = withSpec(new Command())
+    const command = addSpecOptions(new Command())
       .exitOverride()
       .configureOutput({ writeErr: () => {} });
     expect(() => command.parse(["--health", text], { from: "user" })).toThrow("exec:sh -c '…'");

@@ -1,7 +1,7 @@
 /** How the doctor judges endpoints that disagree, lag, or refuse calls. */
 import { expect, test } from "vitest";
 import { type Endpoint, RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { lookAtChain } from "../../../../scripts/operations/doctor/chain.ts";
+import { checkChain } from "../../../../scripts/operations/doctor/chain.ts";
 
 type Habits = {
   readonly fork?: string;
@@ -35,7 +35,7 @@ function endpoint(name: string, habits: Habits = {}): Endpoint {
 }
 
 const look = async (endpoints: readonly Endpoint[]) =>
-  (await lookAtChain(endpoints, 2, 0)).map(({ check, result, found }) => [result, check, found]);
+  (await checkChain(endpoints, 2, 0)).map(({ check, result, found }) => [result, check, found]);
 
 test("endpoints that agree pass, even if they lack old states", async () => {
   const [one, , agreement, clock] = await look([endpoint("a", { forgets: true }), endpoint("b")]);

@@ -1,12 +1,12 @@
 /** The doctor's findings about a real PostgreSQL. */
 import { expect, onTestFinished, test } from "vitest";
 import { layout } from "../../../../node/src/services/mirror/layout.ts";
-import { lookAtDatabase } from "../../../../scripts/operations/doctor/database.ts";
+import { checkDatabase } from "../../../../scripts/operations/doctor/database.ts";
 import { createServer, findPostgres } from "../../../support/postgres.ts";
 import { freePort } from "../../../support/processes.ts";
 
 async function look(url: string, isBesideNodes = false): Promise<string> {
-  const [diagnosis] = await lookAtDatabase(url, { timeoutMs: 30_000, isBesideNodes });
+  const [diagnosis] = await checkDatabase(url, { timeoutMs: 30_000, isBesideNodes });
   return `${diagnosis?.result}: ${diagnosis?.found}`;
 }
 

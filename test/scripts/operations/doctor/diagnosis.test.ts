@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
 import {
-  diagnosesText,
   doubtful,
-  ill,
+  failure,
+  formatDiagnoses,
   well,
 } from "../../../../scripts/operations/doctor/diagnosis.ts";
 
 const passed = well("clock", "the newest block is 1 s old");
 const warning = doubtful("node1: gas", "for 9 days", "send it ether");
-const failed = ill("node2: gas", "for 0 days", "send it ether");
+const failed = failure("node2: gas", "for 0 days", "send it ether");
 
 test.each([
   [[passed], /^ok {2}clock .*\n\nAll checks passed\.$/],
   [[passed, warning], /\nwarning {2}node1: gas .*\n\nAll checks passed, 1 with a warning\.$/],
   [[passed, warning, failed], /\nFAIL +node2: gas .*\n\n1 of 3 checks failed\.$/],
 ])("the summary counts failures and warnings (%#)", (diagnoses, expected) => {
-  expect(diagnosesText(diagnoses)).toMatch(expected);
+  expect(formatDiagnoses(diagnoses)).toMatch(expected);
 });

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { main } from "../../../../scripts/commands/doctor/main.ts";
 import { identityOf } from "../../../../scripts/lib/identity.ts";
-import { lookAtProcesses } from "../../../../scripts/operations/doctor/local.ts";
-import { lookAtEngine } from "../../../../scripts/operations/doctor/machine.ts";
+import { checkProcesses } from "../../../../scripts/operations/doctor/local.ts";
+import { checkEngine } from "../../../../scripts/operations/doctor/machine.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 test("a folder without a cluster fails the check, with the command that starts one", async () => {
@@ -24,7 +24,7 @@ test("processes missing from the record are reported as ended", () => {
   const own = identityOf(process.pid) ?? expect.unreachable();
   const processes = ["chain", "node1"].map((name) => ({ ...own, name }));
   const nodes = [1, 2].map((number) => ({ number, wallet: null, leaving: false }));
-  expect(lookAtProcesses({ nodes, processes }, { dataDir: "here" })).toMatchObject({
+  expect(checkProcesses({ nodes, processes }, { dataDir: "here" })).toMatchObject({
     result: "ill",
     found: "ended: simulator, node2",
   });
@@ -32,7 +32,7 @@ test("processes missing from the record are reported as ended", () => {
 
 test("a socket without an engine fails the check, with its path", async () => {
   const socket = join(temporaryFolder(), "docker.sock");
-  expect(await lookAtEngine(socket)).toMatchObject([
+  expect(await checkEngine(socket)).toMatchObject([
     { check: "container engine", result: "ill", found: expect.stringContaining(socket) },
   ]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { memberName } from "../../../../scripts/operations/deploy/deployment.ts";
-import { lookAtClients } from "../../../../scripts/operations/doctor/members.ts";
+import { checkClientEndpoint } from "../../../../scripts/operations/doctor/members.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 
@@ -13,7 +13,7 @@ test("a member that responds with 503 has each of its reasons reported once", as
     const problem = { type: "about:blank", title: "node.unhealthy", status: 503, detail };
     response.end(JSON.stringify(url === "/health" ? problem : { waitingFor, attestation }));
   });
-  const looked = await lookAtClients({ name: "node3", member: { endpoint } }, patienceMs);
+  const looked = await checkClientEndpoint({ name: "node3", member: { endpoint } }, patienceMs);
   expect(looked).toMatchObject({
     check: "node3: clients",
     result: "ill",

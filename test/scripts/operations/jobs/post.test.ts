@@ -1,19 +1,23 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { type Parts, post, type Wanted } from "../../../../scripts/operations/jobs/post.ts";
+import {
+  type JobContext,
+  type JobRequest,
+  postJob,
+} from "../../../../scripts/operations/jobs/post.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 const module = "scripts/commands/demo/words.wasm";
 /** Never used: the command needs no cluster and no chain here. */
-const parts = {} as Parts;
+const parts = {} as JobContext;
 
 test("nothing is paid for a job whose files can't be used", async () => {
   const folder = temporaryFolder();
   const text = join(folder, "words.wat");
   await writeFile(text, "(module)");
-  const tryPost = (its: Partial<Wanted>) =>
-    post(parts, { inputs: [], ...its } as Wanted, () => expect.unreachable());
+  const tryPost = (its: Partial<JobRequest>) =>
+    postJob(parts, { inputs: [], ...its } as JobRequest, () => expect.unreachable());
   await expect(tryPost({ module: text })).rejects.toThrow(
     `--module ${text}: expected a module of WebAssembly`,
   );

@@ -5,14 +5,14 @@ import { expect, test } from "vitest";
 import { RefusedError } from "../../../../node/client/index.ts";
 import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { cidOf } from "../../../../node/src/services/content/cid.ts";
-import { look, type Shown, textOf } from "../../../../scripts/operations/jobs/show.ts";
-import { contentOf } from "../../../../scripts/operations/worker/content.ts";
+import { computeCid } from "../../../../node/src/services/content/cid.ts";
+import { formatJob, inspectJob, type JobView } from "../../../../scripts/operations/jobs/show.ts";
+import { createContentClient } from "../../../../scripts/operations/worker/content.ts";
 import type { Market } from "../../../../scripts/operations/worker/market.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 const book = `0x${"b0".repeat(20)}`;
-const shown: Shown = {
+const shown: JobView = {
   id: "c1",
   status: "submitted",
   creator: "0xc",
@@ -38,7 +38,7 @@ function chainWith(feeBasisPoints: number): Endpoint {
   return { call } as unknown as Endpoint;
 }
 
-function marketWith(job: Shown, output: string | null, file: Uint8Array, rpc = chainWith(0)) {
+function marketWith(job: JobView, output: string | null, file: Uint8Array, rpc = chainWith(0)) {
   const unknown = { status: 404, code: "output.none", title: "None", outcome: "definite" } as const;
   const ask = async (route: string) => {
     if (!route.endsWith("/output")) return job;
@@ -46,11 +46,11 @@ function marketWith(job: Shown, output: string | null, file: Uint8Array, rpc = c
     throw new RefusedError(unknown, { outcome: "definite", idempotencyKey: null });
   };
   const market = { ask, raw: async () => file, signUpload: () => "" } as unknown as Market;
-  return { market, content: contentOf(market), rpc };
+  return { market, content: createContentClient(market), rpc };
 }
 
 test("a job shows its worker, its output, and the end of its review period", async () => {
-  const text = textOf(await look(marketWith(shown, "7 words\n", own), { id: "c1" }));
+  const text = formatJob(await inspectJob(marketWith(shown, "7 words\n", own), { id: "c1" }));
   expect(text.split("\n")).toEqual([
     "c1",
     "state     submitted: look at the result until 2001-09-09T01:46:40.000Z; then it is paid unless you dispute it",
@@ -64,27 +64,29 @@ test("a job shows its worker, its output, and the end of its review period", asy
 
 test("an open job shows which workers are excluded", async () => {
   const open = { ...shown, status: "open", failedBy: ["0xa", "0xb", "0xa", "0xa"] };
-  const text = textOf(await look(marketWith(open, null, own), { id: "c1" }));
+  const text = formatJob(await inspectJob(marketWith(open, null, own), { id: "c1" }));
   expect(text).toContain("open: it waits for a worker other than 0xa, and can be handed in until");
   const postponed = { ...open, isPostponed: true, after: ["c2"], afterState: "confirmed" };
-  const later = textOf(await look(marketWith(postponed, null, own), { id: "c1" }));
+  const later = formatJob(await inspectJob(marketWith(postponed, null, own), { id: "c1" }));
   expect(later).toContain("open: it waits for c2 to be confirmed, and can");
 });
 
 test("a job without a description is not shown as waiting for a worker", async () => {
   const bare = { ...shown, status: "open", kind: null };
-  const text = textOf(await look(marketWith(bare, null, own), { id: "c1" }));
+  const text = formatJob(await inspectJob(marketWith(bare, null, own), { id: "c1" }));
   expect(text).toContain('no description yet, so no worker can begin; "job cancel c1"');
 });
 
 test("the fee is shown beside the reward", async () => {
-  const text = textOf(await look(marketWith(shown, null, own, chainWith(150)), { id: "c1" }));
+  const text = formatJob(
+    await inspectJob(marketWith(shown, null, own, chainWith(150)), { id: "c1" }),
+  );
   expect(text).toMatch(/^reward +0\.5, after a fee of 1\.5 % that votes have set$/m);
 });
 
 test("a disputed job shows the reason, and a finished job shows where the money is", async () => {
-  const textFor = async (its: Partial<Shown>) =>
-    textOf(await look(marketWith({ ...shown, ...its }, null, own), { id: "c1" }));
+  const textFor = async (its: Partial<JobView>) =>
+    formatJob(await inspectJob(marketWith({ ...shown, ...its }, null, own), { id: "c1" }));
   const disputed = await textFor({ status: "disputed", disputeReason: "it is empty" });
   expect(disputed).toMatch(/^dispute +it is empty$/m);
   expect(await textFor({ status: "confirmed" })).toContain('"job settle c1" moves the money');
@@ -94,23 +96,23 @@ test("a disputed job shows the reason, and a finished job shows where the money 
 
 test("result files are written only if they match their CIDs", async () => {
   const dir = join(temporaryFolder(), "result");
-  const cid = await cidOf(own);
+  const cid = await computeCid(own);
   const job = { ...shown, result: [cid] };
   const forged = marketWith(job, null, new TextEncoder().encode("8"));
-  await expect(look(forged, { id: "c1", dir })).rejects.toThrow(`in place of ${cid}`);
+  await expect(inspectJob(forged, { id: "c1", dir })).rejects.toThrow(`in place of ${cid}`);
   expect(await readdir(dir)).toEqual([]);
-  await look(marketWith(job, null, own), { id: "c1", dir });
+  await inspectJob(marketWith(job, null, own), { id: "c1", dir });
   expect(await readFile(join(dir, cid), "utf8")).toBe("7");
 });
 
 async function written(name: string, dir: string, byCid = false) {
-  const job = { ...shown, result: [await cidOf(own)], resultNames: [name] };
-  const looked = await look(marketWith(job, null, own), { id: "c1", dir, byCid });
-  return { text: textOf(looked), files: (await readdir(dir, { recursive: true })).sort() };
+  const job = { ...shown, result: [await computeCid(own)], resultNames: [name] };
+  const looked = await inspectJob(marketWith(job, null, own), { id: "c1", dir, byCid });
+  return { text: formatJob(looked), files: (await readdir(dir, { recursive: true })).sort() };
 }
 
 test("result files are also written under their names, unless the name is hidden or leaves the folder", async () => {
-  const cid = await cidOf(own);
+  const cid = await computeCid(own);
   const dir = temporaryFolder();
   for (const _ of ["first", "again"]) {
     const { text, files } = await written("a/b", dir);
@@ -132,7 +134,7 @@ test.for(["creator.key", "creator.key/a", "link/a", "dangling", "é".repeat(200)
     await symlink(outside, join(dir, "link"));
     await symlink(join(outside, "new"), join(dir, "dangling"));
     expect((await written(name, dir)).text).toContain(`only by CID  ${name}: `);
-    expect(await readFile(join(dir, await cidOf(own)), "utf8")).toBe("7");
+    expect(await readFile(join(dir, await computeCid(own)), "utf8")).toBe("7");
     expect(await readFile(join(dir, "creator.key"), "utf8")).toBe("mine");
     expect(await readdir(outside)).toEqual([]);
   },

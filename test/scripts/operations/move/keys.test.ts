@@ -1,12 +1,12 @@
 /** The keys of services in a move. test/cluster/move.test.ts has the whole command. */
 import { hash } from "node:crypto";
 import { expect, test } from "vitest";
-import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
+import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
 import {
-  concerned,
   copyKeys,
-  lossesOf,
-  nameOf,
+  decodeKey,
+  findAffectedKeys,
+  findLosses,
   readCarried,
 } from "../../../../scripts/operations/move/keys.ts";
 import { type Etcd, openEtcd } from "../../../../scripts/operations/store/etcd.ts";
@@ -14,7 +14,10 @@ import { host, start } from "../../../node/http/wire.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 
 async function storeWith(keys: readonly string[], guarded: readonly string[] = []): Promise<Etcd> {
-  const options = { rootPassword: null, guarded: guarded.map((key) => startingWith(bytesOf(key))) };
+  const options = {
+    rootPassword: null,
+    guarded: guarded.map((key) => prefixInterval(toBytes(key))),
+  };
   const { server } = await start({ store: loneStore(options) });
   const etcd = await openEtcd({ url: `http://${host}:${server.port}`, user: null, pin: null });
   for (const key of keys) await etcd.ask("kv/put", { key: btoa(key), value: btoa("1") });
@@ -35,7 +38,7 @@ test("a service's tables are copied, unless they are guarded or bound to the old
   const [wanted, present] = [await readCarried(old), await readCarried(next)];
   expect(await copyKeys(next, { etcd: old, keys: wanted }, present.carried)).toEqual([bills]);
   const after = await readCarried(next);
-  expect(after.carried.map(nameOf)).toEqual(copied);
+  expect(after.carried.map(decodeKey)).toEqual(copied);
   expect([...after.services]).toEqual([]);
   for (const etcd of [old, next]) etcd.close();
 });
@@ -48,11 +51,11 @@ test("a leased key of the target counts as replaced, and loses its lease", async
   }
 
   const wanted = await readCarried(old);
-  const present = concerned(await readCarried(next), wanted);
-  expect(lossesOf(present, wanted.carried)).toEqual({ deleted: [], replaced: ["a"] });
+  const present = findAffectedKeys(await readCarried(next), wanted);
+  expect(findLosses(present, wanted.carried)).toEqual({ deleted: [], replaced: ["a"] });
   await copyKeys(next, { etcd: old, keys: wanted }, present);
   const { carried, leased } = await readCarried(next);
-  expect([carried.map(nameOf), leased.map(nameOf)]).toEqual([["a"], ["lock"]]);
+  expect([carried.map(decodeKey), leased.map(decodeKey)]).toEqual([["a"], ["lock"]]);
   for (const etcd of [old, next]) etcd.close();
 });
 

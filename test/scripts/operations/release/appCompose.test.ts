@@ -3,19 +3,19 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { variableNames } from "../../../../node/src/config/config.ts";
-import { leftToHost } from "../../../../node/src/config/leftToHost.ts";
+import { hostSettableVariables } from "../../../../node/src/config/leftToHost.ts";
 import {
-  appComposeOf,
-  problemsIn,
-  templateOf,
+  buildTemplate,
+  findValueProblems,
+  renderAppCompose,
 } from "../../../../scripts/operations/release/appCompose.ts";
-import { openEndsOf } from "../../../../scripts/operations/release/composeHash.ts";
+import { findUnpinnedInputs } from "../../../../scripts/operations/release/composeHash.ts";
 
 const root = join(import.meta.dirname, "../../../..");
 const image = `ghcr.io/x/y@sha256:${"ab".repeat(32)}`;
 const composeFile = await readFile(join(root, "compose/dstack.yaml"), "utf8");
 const bytes = (text: string) => new TextEncoder().encode(text);
-const template = templateOf(composeFile, image);
+const template = buildTemplate(composeFile, image);
 const cluster = {
   RPC_URLS: "https://eth.example/v2/{key},https://other.example/",
   CONTRACT_ADDRESS: `0x${"5f".repeat(20)}`,
@@ -30,19 +30,21 @@ const read = (file: string) => JSON.parse(file) as AppCompose;
 test("the template contains the node's whole compose file, with its image by digest", () => {
   const [before, after] = composeFile.split(/\$\{NODE_IMAGE[^}]*\}/);
   expect(read(template).docker_compose_file).toBe(`${before}${image}${after}`);
-  expect(openEndsOf(bytes(template))).toEqual([]);
+  expect(findUnpinnedInputs(bytes(template))).toEqual([]);
 });
 
 test("allowed_envs has exactly the host's variables that the documentation lists", async () => {
   const guide = await readFile(join(root, "docs/dstack.md"), "utf8");
   const [, listed = ""] = guide.split("the `allowed_envs` of dstack:\n");
   const [table = ""] = listed.split("\nKeep ");
-  expect([...table.matchAll(/^\| `(\w+)`/gm)].map(([, name]) => name)).toEqual(leftToHost);
-  expect(read(template).allowed_envs).toEqual(leftToHost);
+  expect([...table.matchAll(/^\| `(\w+)`/gm)].map(([, name]) => name)).toEqual(
+    hostSettableVariables,
+  );
+  expect(read(template).allowed_envs).toEqual(hostSettableVariables);
 });
 
 test("a template's bytes depend only on the compose file and the image", () => {
-  const file = templateOf(`a: \${A:-1}\nimage: \${NODE_IMAGE:?x}\nb: \${B} \${A}\n`, image);
+  const file = buildTemplate(`a: \${A:-1}\nimage: \${NODE_IMAGE:?x}\nb: \${B} \${A}\n`, image);
   expect(file).toBe(`{
   "manifest_version": 2,
   "name": "dstack-cluster",
@@ -71,12 +73,12 @@ test.each<readonly [string, number]>([
   [`image: \${NODE_IMAGE}\nb: \${NODE_IMAGE:?}`, 2],
 ])("a compose file that does not name the image once is refused", (text, count) => {
   const complaint = `the compose file names \${NODE_IMAGE} ${count} times; expected once`;
-  expect(() => templateOf(text, image)).toThrow(complaint);
+  expect(() => buildTemplate(text, image)).toThrow(complaint);
 });
 
 test("a cluster's file equals its release's template, except for the values", () => {
   const values = { ...cluster, PCCS_URL: `https://pccs.example/"$A\${B}'` };
-  const file = appComposeOf(bytes(template), values);
+  const file = renderAppCompose(bytes(template), values);
   const environmentOf = (text: string) =>
     parse(read(text).docker_compose_file).services.node.environment as Record<string, string>;
   // Compose reads `$$` as a plain dollar sign.
@@ -86,12 +88,12 @@ test("a cluster's file equals its release's template, except for the values", ()
     ...read(template),
     docker_compose_file: "",
   });
-  expect(openEndsOf(bytes(file))).toEqual([]);
+  expect(findUnpinnedInputs(bytes(file))).toEqual([]);
 });
 
 test("the engine's socket is mounted for nodes that run deployments, and for no others", () => {
   const volumesOf = (values: Readonly<Record<string, string>>): readonly string[] => {
-    const { docker_compose_file: text } = read(appComposeOf(bytes(template), values));
+    const { docker_compose_file: text } = read(renderAppCompose(bytes(template), values));
     return parse(text).services.node.volumes;
   };
   const socket = "/var/run/docker.sock";
@@ -101,7 +103,7 @@ test("the engine's socket is mounted for nodes that run deployments, and for no 
 });
 
 test("the front ports of deployments are published", () => {
-  const file = appComposeOf(bytes(template), { ...cluster, FRONT_PORTS: "9000-9009" });
+  const file = renderAppCompose(bytes(template), { ...cluster, FRONT_PORTS: "9000-9009" });
   const { ports } = parse(read(file).docker_compose_file).services.node;
   expect(ports).toEqual(["8080:8080", "8181:8181", "9000-9009:9000-9009"]);
 });
@@ -109,18 +111,22 @@ test("the front ports of deployments are published", () => {
 test("neither the order of the values nor a default that is given changes the file", () => {
   const { RPC_URLS, CONTRACT_ADDRESS } = cluster;
   const others = { COLD_START: "all", CONTRACT_ADDRESS, RPC_QUORUM: "", RPC_URLS };
-  expect(appComposeOf(bytes(template), others)).toBe(appComposeOf(bytes(template), cluster));
+  expect(renderAppCompose(bytes(template), others)).toBe(
+    renderAppCompose(bytes(template), cluster),
+  );
 });
 
 test("a value is refused if a node would refuse it, or if the cluster may not set it", () => {
-  expect(problemsIn(cluster)).toEqual([]);
-  expect(problemsIn({ RPC_URLS: "http://chain", DURABILITY: "often", COLDSTART: "all" })).toEqual([
+  expect(findValueProblems(cluster)).toEqual([]);
+  expect(
+    findValueProblems({ RPC_URLS: "http://chain", DURABILITY: "often", COLDSTART: "all" }),
+  ).toEqual([
     "CONTRACT_ADDRESS: not set; expected an address, 0x and 40 hex digits",
     'DURABILITY: expected fsync or none, got "often"',
     "RPC_URLS: entry 1 is plain http to another machine; expected https, or RPC_PLAINTEXT=allowed",
     "COLDSTART: unknown variable; did you mean COLD_START?",
   ]);
-  expect(problemsIn({ ...cluster, ENDPOINT: "https://a", DATA_DIR: "/x" })).toEqual([
+  expect(findValueProblems({ ...cluster, ENDPOINT: "https://a", DATA_DIR: "/x" })).toEqual([
     "ENDPOINT: each member's own; expected it in the environment of its machine",
     "DATA_DIR: fixed by the rest of the compose file",
   ]);
@@ -128,20 +134,22 @@ test("a value is refused if a node would refuse it, or if the cluster may not se
 
 test("every variable is in the release's file, or is refused with a reason", () => {
   const places = variableNames.filter((name) => {
-    const said = problemsIn({ ...cluster, [name]: "" }).some((one) => /own;|fixed by/.test(one));
+    const said = findValueProblems({ ...cluster, [name]: "" }).some((one) =>
+      /own;|fixed by/.test(one),
+    );
     return !said;
   });
-  for (const name of places) appComposeOf(bytes(template), { [name]: "x" });
-  expect(() => appComposeOf(bytes(template), { OTHER: "x" })).toThrow(
+  for (const name of places) renderAppCompose(bytes(template), { [name]: "x" });
+  expect(() => renderAppCompose(bytes(template), { OTHER: "x" })).toThrow(
     "the release's compose file has no OTHER",
   );
 });
 
 test("quotas and the container's memory limit go into the measured text", () => {
   const nodeOf = (values: Record<string, string>) => {
-    expect(problemsIn({ ...cluster, ...values })).toEqual([]);
-    const file = read(appComposeOf(bytes(template), { ...cluster, ...values }));
-    expect(file.allowed_envs).toEqual(leftToHost);
+    expect(findValueProblems({ ...cluster, ...values })).toEqual([]);
+    const file = read(renderAppCompose(bytes(template), { ...cluster, ...values }));
+    expect(file.allowed_envs).toEqual(hostSettableVariables);
     return parse(file.docker_compose_file).services.node;
   };
   const quotas = { STORE_MEMORY_QUOTA: "300MiB", STORE_DISK_QUOTA: "4GB" };
@@ -157,5 +165,5 @@ test.each([
   [{ NODE_MEMORY_LIMIT: "much" }, "NODE_MEMORY_LIMIT: expected a size"],
   [{ NODE_MEMORY_LIMIT: "2g", STORE_MEMORY_QUOTA: "1g" }, "expected at most 448MiB, got 1024MiB"],
 ])("memory settings with which no node would run are refused: %j", (values, problem) => {
-  expect(problemsIn({ ...cluster, ...values })).toEqual([expect.stringContaining(problem)]);
+  expect(findValueProblems({ ...cluster, ...values })).toEqual([expect.stringContaining(problem)]);
 });

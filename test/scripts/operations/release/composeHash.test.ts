@@ -1,21 +1,24 @@
 import { expect, test } from "vitest";
-import { composeHashOf, openEndsOf } from "../../../../scripts/operations/release/composeHash.ts";
+import {
+  computeComposeHash,
+  findUnpinnedInputs,
+} from "../../../../scripts/operations/release/composeHash.ts";
 
 const digest = `sha256:${"ab".repeat(32)}`;
 const bytes = (text: string) => new TextEncoder().encode(text);
 
 function openEndsIn(...lines: readonly string[]): readonly string[] {
-  return openEndsOf(bytes(JSON.stringify({ docker_compose_file: lines.join("\n") })));
+  return findUnpinnedInputs(bytes(JSON.stringify({ docker_compose_file: lines.join("\n") })));
 }
 
 // Computed with `printf '…' | sha256sum`.
 test("the hash covers bytes: odd whitespace, key order, letters beyond ASCII, no final newline", () => {
   const file = '{\r\n\t"name" :  "clé-日本",\n "b":1,"a":[ ],  "manifest_version": 2.0 }  ';
-  expect(composeHashOf(bytes(file))).toBe(
+  expect(computeComposeHash(bytes(file))).toBe(
     "0a75575fac87bc7d83a3da6c76d4b1b4841365784ea21aa948e70a35e3ac4717",
   );
-  expect(composeHashOf(bytes(JSON.stringify(JSON.parse(file))))).not.toBe(
-    composeHashOf(bytes(file)),
+  expect(computeComposeHash(bytes(JSON.stringify(JSON.parse(file))))).not.toBe(
+    computeComposeHash(bytes(file)),
   );
 });
 
@@ -72,8 +75,8 @@ test.each<readonly [line: string, names: readonly string[]]>([
 test("variables in allowed_envs that the host must not set are reported", () => {
   const file = (allowed_envs: unknown) =>
     bytes(JSON.stringify({ docker_compose_file: `image: x/y@${digest}`, allowed_envs }));
-  expect(openEndsOf(file(["ENDPOINT", "RPC_KEYS"]))).toEqual([]);
-  expect(openEndsOf(file(["RPC_URLS", "ENDPOINT", "COMPOSE_FILE"]))).toEqual([
+  expect(findUnpinnedInputs(file(["ENDPOINT", "RPC_KEYS"]))).toEqual([]);
+  expect(findUnpinnedInputs(file(["RPC_URLS", "ENDPOINT", "COMPOSE_FILE"]))).toEqual([
     "allowed_envs lets the host set RPC_URLS, COMPOSE_FILE, and no node takes part then: " +
       "expected none but ENDPOINT, PEER_ENDPOINT, GATEWAY_DOMAIN, TOKEN_ID, RPC_KEYS, DATABASE_PASSWORD, LOG_LEVEL",
   ]);
@@ -81,8 +84,8 @@ test("variables in allowed_envs that the host must not set are reported", () => 
 
 test("a file that names no image is reported", () => {
   expect(openEndsIn("services: {}")).toEqual(["it names no image: expected image: name@sha256:…"]);
-  expect(openEndsOf(bytes('{"runner":"bash"}'))).toEqual([
-    "it has no docker_compose_file: expected one, nothing else was looked at",
+  expect(findUnpinnedInputs(bytes('{"runner":"bash"}'))).toEqual([
+    "it has no docker_compose_file: expected one; nothing else was checked",
   ]);
 });
 
@@ -92,5 +95,5 @@ test.each<readonly [string, Uint8Array, RegExp]>([
   ["no UTF-8", new Uint8Array([0x22, 0xff, 0x22]), /^it is no app-compose\.json: .*utf-8/i],
   ["a byte order mark", bytes("\uFEFF{}"), /^it is no app-compose\.json: .*JSON/],
 ])("%s is refused", (_, file, complaint) => {
-  expect(() => openEndsOf(file)).toThrow(complaint);
+  expect(() => findUnpinnedInputs(file)).toThrow(complaint);
 });

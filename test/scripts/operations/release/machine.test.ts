@@ -3,7 +3,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { parse } from "yaml";
-import { leftToHost } from "../../../../node/src/config/leftToHost.ts";
+import { hostSettableVariables } from "../../../../node/src/config/leftToHost.ts";
 import { parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
 import { main as appCompose } from "../../../../scripts/commands/release/appComposeMain.ts";
 import { chooseDeployment } from "../../../../scripts/operations/deploy/chooseDeployment.ts";
@@ -14,9 +14,9 @@ import {
 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { buildAppCompose } from "../../../../scripts/operations/deploy/files.ts";
 import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/rehearse.ts";
-import { openEndsOf } from "../../../../scripts/operations/release/composeHash.ts";
+import { findUnpinnedInputs } from "../../../../scripts/operations/release/composeHash.ts";
 import { readFurtherServices } from "../../../../scripts/operations/release/furtherServices.ts";
-import { appComposeOfRelease } from "../../../../scripts/operations/release/machine.ts";
+import { renderReleaseAppCompose } from "../../../../scripts/operations/release/machine.ts";
 import { readReleases, writeReleases } from "../../../../scripts/operations/release/records.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { digest } from "../../commands/release/samples.ts";
@@ -41,7 +41,11 @@ async function fileOf(text: string): Promise<string> {
 
 async function measured(text: string, others = {}, from = record): Promise<string> {
   const further = readFurtherServices(await fileOf(text));
-  return appComposeOfRelease({ record: from, release: "1.0.0" }, { ...values, ...others }, further);
+  return renderReleaseAppCompose(
+    { record: from, release: "1.0.0" },
+    { ...values, ...others },
+    further,
+  );
 }
 
 const composeIn = (text: string) => parse(JSON.parse(text).docker_compose_file);
@@ -49,8 +53,8 @@ const serviceWith = (fields: string) => `services: { a: { image: "${image}", ${f
 
 test("PostgreSQL's services share the node's network, and give the host no further variables", async () => {
   const text = await measured(postgres);
-  expect(openEndsOf(Buffer.from(text))).toEqual([]);
-  expect(JSON.parse(text).allowed_envs).toEqual(leftToHost);
+  expect(findUnpinnedInputs(Buffer.from(text))).toEqual([]);
+  expect(JSON.parse(text).allowed_envs).toEqual(hostSettableVariables);
   const { services, volumes } = composeIn(text);
   const { machine, ...others } = services;
   expect(Object.keys(others)).toEqual(["node", "connect", "database", "primary"]);
@@ -63,7 +67,7 @@ test("PostgreSQL's services share the node's network, and give the host no furth
   expect(Object.keys(volumes)).toEqual(["data", "keys", "member", "database", "secrets"]);
   expect(others.connect.image).toBe((await readReleases(record))[0]?.connect?.image);
 
-  const alone = await appComposeOfRelease({ record, release: "1.0.0" }, values, undefined);
+  const alone = await renderReleaseAppCompose({ record, release: "1.0.0" }, values, undefined);
   expect(others.node.environment).toEqual({
     ...composeIn(alone).services.node.environment,
     SHARED_PORTS: "database:5432,database:8008",

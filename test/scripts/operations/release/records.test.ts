@@ -51,5 +51,5 @@ test.each<readonly [string, string]>([
 ])("%s is not a record of releases, and is not overwritten", async (_, text) => {
   const file = join(folder, "bad.json");
   await writeFile(file, text);
-  await expect(readReleases(file)).rejects.toThrow(/bad\.json is no record of releases: /);
+  await expect(readReleases(file)).rejects.toThrow(/bad\.json is not a record of releases: /);
 });

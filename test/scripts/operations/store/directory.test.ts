@@ -2,11 +2,14 @@
 import { cp, mkdtemp, readdir, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { raiseRequest, withManifests } from "../../../../node/src/stateMachine/clusterVersion.ts";
+import {
+  encodeRaiseVersion,
+  manifestsVersion,
+} from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { lockDirectory } from "../../../../node/src/storage/lock.ts";
 import { main } from "../../../../scripts/commands/store/main.ts";
 import { readSaved, writeSaved } from "../../../../scripts/operations/store/file.ts";
-import { stepsOf } from "../../../../scripts/operations/store/formerCounter.ts";
+import { planIncrements } from "../../../../scripts/operations/store/formerCounter.ts";
 import { host, start } from "../../../node/http/wire.ts";
 import { flipBit, openNoting } from "../../../node/storage/sample.ts";
 import { encodePut, openDiskMember } from "../../../support/diskMember.ts";
@@ -101,7 +104,7 @@ test("an interrupted restore resumes, and counts nothing twice", async () => {
 
 test("increments without a key are merged, up to the limit of one call", () => {
   const keys = [{ key: "a", by: 3, value: 2 ** 31 + 9, index: 7 }];
-  expect(stepsOf({ count: 2 ** 31 + 10, keys })).toEqual([
+  expect(planIncrements({ count: 2 ** 31 + 10, keys })).toEqual([
     { by: 2 ** 31 - 1, key: null, value: 2 ** 31 - 1 },
     { by: 7, key: null, value: 2 ** 31 + 6 },
     { by: 3, key: "a", value: 2 ** 31 + 9 },
@@ -252,7 +255,7 @@ test.each(["files", "log"])("a lost value is taken from another member's %s", as
   await cp(node, other, { recursive: true });
   const [leader, follower] = [await openDiskMember(node), await openDiskMember(other)];
   const large = "large ".repeat(50);
-  await follower.append(await leader.propose(raiseRequest(withManifests)));
+  await follower.append(await leader.propose(encodeRaiseVersion(manifestsVersion)));
   await follower.append(await leader.propose(encodePut("large", large)));
   if (place === "files") await follower.takeSnapshot();
   await leader.propose(encodePut("later", "only here"));

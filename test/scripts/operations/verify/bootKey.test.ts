@@ -4,9 +4,9 @@ import type { MemberRecord } from "../../../../node/src/runtime/ports.ts";
 import { createCertificates } from "../../../../node/src/runtime/proofs/certificates.ts";
 import type { Receipt } from "../../../../node/src/runtime/proofs/receipt.ts";
 import { createReceipts } from "../../../../node/src/runtime/proofs/receipts.ts";
-import { type AskNode, bootKeyFinding } from "../../../../scripts/operations/verify/bootKey.ts";
-import type { MembersAnswer } from "../../../../scripts/operations/verify/node.ts";
-import { rosterFindings } from "../../../../scripts/operations/verify/roster.ts";
+import { checkBootKey, type LogClient } from "../../../../scripts/operations/verify/bootKey.ts";
+import type { MembersResponse } from "../../../../scripts/operations/verify/node.ts";
+import { checkRoster } from "../../../../scripts/operations/verify/roster.ts";
 import {
   addressIn,
   certificateBy,
@@ -48,7 +48,7 @@ const answer = <Value>(value: Value) => ({ kind: "answer", value }) as const;
 /** A node that shows its log, and returns `given` as the receipt for any index. */
 function nodeWith(given: unknown, firstIndex = 1) {
   const pages: (readonly [from: number, limit: number])[] = [];
-  const node: AskNode = {
+  const node: LogClient = {
     async log(from, limit) {
       pages.push([from, limit]);
       const shown = entries.slice(Math.max(from, firstIndex) - 1, from - 1 + limit);
@@ -68,11 +68,11 @@ async function find(
   quoted: BootKey,
   { node = nodeWith(receipt).node, rosters = everyone(quoted), of = member } = {},
 ) {
-  return bootKeyFinding({ member: of, quoted, cluster: onChain, rosters, lastIndex: 2_500, node });
+  return checkBootKey({ member: of, quoted, cluster: onChain, rosters, lastIndex: 2_500, node });
 }
 
 /** The answers of all three members. */
-const everyone = (key: BootKey): readonly MembersAnswer[] =>
+const everyone = (key: BootKey): readonly MembersResponse[] =>
   slots.map(() => membersSaid({ 5: key }));
 
 test("the contract's boot key counts while no member knows of another", async () => {
@@ -110,7 +110,7 @@ test("a lying member counts once, however many rows it reports", async () => {
   const waiting = forged.map((row) => ({ ...row, role: "pending" }));
   const lie = [...rows, ...waiting, ...waiting];
   // The lying member itself passes, because rows of pending nodes are not compared with the contract's members.
-  const own = rosterFindings(liar, { status: answer(statusBy(0)), members: answer(lie) }, onChain);
+  const own = checkRoster(liar, { status: answer(statusBy(0)), members: answer(lie) }, onChain);
   expect(own.map(({ result }) => result)).not.toContain("failed");
   for (const rosters of [lie, [...forged, ...forged, ...rows]]) {
     const found = await find(rejoined, { rosters: [rosters, rows, rows] });

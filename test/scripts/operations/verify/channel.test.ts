@@ -6,8 +6,8 @@ import { expect, test } from "vitest";
 import { z } from "zod";
 import { noTlsKey } from "../../../../node/src/runtime/attestation.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../../../node/src/transport/identity.ts";
-import { channelFinding, pinOf } from "../../../../scripts/operations/verify/channel.ts";
-import { lineTo } from "../../../../scripts/operations/verify/node.ts";
+import { checkChannel, formatPin } from "../../../../scripts/operations/verify/channel.ts";
+import { createNodeClient } from "../../../../scripts/operations/verify/node.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
@@ -29,16 +29,16 @@ async function serve(identity: TlsIdentity | null, listener = answer): Promise<s
 async function found(tlsKey: string, ...identities: readonly (TlsIdentity | null)[]) {
   const peers = await Promise.all(
     identities.map(async (identity) => {
-      const line = lineTo(await serve(identity), patienceMs);
+      const line = createNodeClient(await serve(identity), patienceMs);
       expect(await line.ask(z.object({}), "/status")).toEqual({ kind: "answer", value: {} });
       return line.peers();
     }),
   );
-  return channelFinding(tlsKey, peers.flat());
+  return checkChannel(tlsKey, peers.flat());
 }
 
 test("responses over connections with the quoted TLS key pass", async () => {
-  const pin = pinOf(enclave.tlsKey);
+  const pin = formatPin(enclave.tlsKey);
   expect(pin).toBe(`sha256//${Buffer.from(enclave.tlsKey, "hex").toString("base64")}`);
   expect(await found(enclave.tlsKey, enclave, enclave)).toMatchObject({
     result: "ok",
@@ -47,14 +47,14 @@ test("responses over connections with the quoted TLS key pass", async () => {
 });
 
 test.each([
-  ["another key", between, pinOf(between.tlsKey)],
+  ["another key", between, formatPin(between.tlsKey)],
   ["no TLS", null, "plain HTTP"],
 ])("a single response with %s fails the check", async (_, other, actual) => {
   expect(await found(enclave.tlsKey, enclave, other)).toEqual({
     group: "channel",
     check: "TLS key",
     result: "failed",
-    expected: pinOf(enclave.tlsKey),
+    expected: formatPin(enclave.tlsKey),
     actual: `${actual}: somebody ends TLS in between`,
   });
 });
@@ -77,13 +77,13 @@ test("a redirect is not followed, and an endless response is aborted", async () 
   const redirecting = await serve(enclave, (_, response) =>
     response.writeHead(302, { location: elsewhere }).end(),
   );
-  const line = lineTo(redirecting, patienceMs);
+  const line = createNodeClient(redirecting, patienceMs);
   const asked = await line.ask(z.object({}), "/status");
   expect(asked).toEqual({ kind: "none", reason: "/status: status 302" });
   expect(line.peers().map((peer) => peer?.key)).toEqual([enclave.tlsKey]);
 
   const silent = await serve(enclave, (_, response) => void response.write("{"));
-  const late = await lineTo(silent, 200).ask(z.object({}), "/status");
+  const late = await createNodeClient(silent, 200).ask(z.object({}), "/status");
   expect(late).toEqual({ kind: "none", reason: "/status: no answer in 200 ms" });
   const endless = await serve(enclave, (_, response) => {
     const more = () => {
@@ -92,7 +92,7 @@ test("a redirect is not followed, and an endless response is aborted", async () 
     response.on("drain", more);
     more();
   });
-  expect(await lineTo(endless, patienceMs).ask(z.object({}), "/status")).toEqual({
+  expect(await createNodeClient(endless, patienceMs).ask(z.object({}), "/status")).toEqual({
     kind: "none",
     reason: "/status: more than 8388608 bytes",
   });

@@ -5,7 +5,7 @@ import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { type Model, readPck } from "../../../../node/src/tee/quote/pck.ts";
 import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
-import { collateralSource } from "../../../../scripts/operations/verify/collateral.ts";
+import { createCollateralSource } from "../../../../scripts/operations/verify/collateral.ts";
 import type { CollateralFault } from "../../../../simulator/src/faults.ts";
 import { hierarchy, model, quoteOf, startPccs } from "../../../node/tee/development.ts";
 import { faultOf } from "../../../support/faults.ts";
@@ -24,7 +24,7 @@ const oldAndNewest = () => Promise.all([issued(weekMs, []), issued(0, ["out-of-d
 
 const pck = () => readPck(parseQuote(quoteOf(pki)));
 const source = (served: readonly Collateral[], pccs?: string) =>
-  collateralSource({
+  createCollateralSource({
     pccs,
     timeoutMs: 60_000,
     root: readRoot(pki.root.der),

@@ -11,7 +11,10 @@ import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import { unverifiable } from "../../../../node/src/tee/quote/quote.ts";
 import { appraise } from "../../../../scripts/operations/verify/evidence.ts";
-import type { Presented, Standards } from "../../../../scripts/operations/verify/evidenceTypes.ts";
+import type {
+  AttestationPolicy,
+  PresentedEvidence,
+} from "../../../../scripts/operations/verify/evidenceTypes.ts";
 import { groups } from "../../../../scripts/operations/verify/finding.ts";
 import { attestationSchema } from "../../../../scripts/operations/verify/node.ts";
 import { proverOf } from "../../../node/tee/support.ts";
@@ -52,12 +55,12 @@ function collateralIn(given: Attestation): Collateral {
 
 type Change = Parameters<typeof standardsOf>[2];
 
-async function judge(given: Partial<Presented> = {}, change: Change = {}) {
+async function judge(given: Partial<PresentedEvidence> = {}, change: Change = {}) {
   const standards = await standardsOf(chain, { root, collateral }, change);
   return appraise({ ...presented(enclave, answer), ...given }, standards);
 }
 
-async function failuresOf(given: Partial<Presented>, change: Change = {}) {
+async function failuresOf(given: Partial<PresentedEvidence>, change: Change = {}) {
   const { findings } = await judge(given, change);
   return findings.filter(({ result }) => result === "failed");
 }
@@ -122,7 +125,7 @@ test.each(refused)(
 const later = (number: bigint) => ({ number, hash: "0x", timestampMs: Number(number) * 2_000 });
 const laterBlockAt = async (number: bigint) => (await chain.blockAt(number)) ?? later(number);
 
-const held: readonly (readonly [string, () => Partial<Standards>, string])[] = [
+const held: readonly (readonly [string, () => Partial<AttestationPolicy>, string])[] = [
   ["an unknown block", () => ({ blockAt: async () => null }), "freshness: block"],
   [
     "a block that later ones have replaced for too long",

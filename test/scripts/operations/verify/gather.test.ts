@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { gather } from "../../../../scripts/operations/verify/gather.ts";
+import { queryMembers } from "../../../../scripts/operations/verify/gather.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import { onChain, records } from "../../commands/verify/samples.ts";
@@ -17,7 +17,7 @@ test("a member chooses neither what else a verifier asks for, nor where", async 
   });
   // The member may not choose a path either.
   const members = records.slice(0, 1).map((one) => ({ ...one, endpoint: `${member}/admin?x=1` }));
-  const { subjects } = await gather(
+  const { subjects } = await queryMembers(
     { ...onChain, members },
     { nodeUrl: null, timeoutMs: patienceMs },
   );
@@ -30,10 +30,10 @@ test("a member that changes the protocol in place of an answer does not hold its
   const other = { connection: "upgrade", upgrade: "other" };
   const member = await serveHttp((_, response) => response.writeHead(101, other).end());
   const members = records.slice(0, 1).map((one) => ({ ...one, endpoint: member }));
-  const { subjects } = await gather(
+  const { subjects } = await queryMembers(
     { ...onChain, members },
     { nodeUrl: null, timeoutMs: patienceMs },
   );
-  const reason = "/attestation: it ended without an HTTP answer";
+  const reason = "/attestation: it ended without an HTTP response";
   expect(subjects.map(({ attestation }) => attestation)).toEqual([{ kind: "none", reason }]);
 });

@@ -2,7 +2,11 @@ import { expect, test } from "vitest";
 import { createCheckpointSigner } from "../../../../node/src/chain/signed/checkpointTypedData.ts";
 import type { Anchor } from "../../../../node/src/consensus/checkpoints/checkpoint.ts";
 import { type Hash, hash } from "../../../../node/src/consensus/state/ids.ts";
-import { compareLogs, type Word, wordsOf } from "../../../../scripts/operations/verify/logRoot.ts";
+import {
+  compareLogs,
+  type MemberCheckpoint,
+  verifyCheckpointSignatures,
+} from "../../../../scripts/operations/verify/logRoot.ts";
 import {
   addressIn,
   cluster,
@@ -16,7 +20,7 @@ const genesis = hash("be".repeat(32));
 const coldStart = hash("c0".repeat(32));
 
 /** The checkpoint that the member in `slot` signed at `index`. */
-function word(slot: number, index: number, said: Said = {}): Word {
+function word(slot: number, index: number, said: Said = {}): MemberCheckpoint {
   const { root, state = "55", beginning = genesis } = said;
   const logRoot = hash((root ?? index.toString(16).padStart(2, "0")).repeat(32));
   const checkpoint = { beginning, index, logRoot, stateHash: hash(state.repeat(32)) };
@@ -29,7 +33,7 @@ function anchorAt(index: number, root?: string): Anchor {
 }
 
 function compare(
-  words: readonly Word[],
+  words: readonly MemberCheckpoint[],
   { slots = [0, 1, 2], rosterSize = 3, anchor = null as Anchor | null } = {},
 ) {
   const contract = { anchor, beginnings: [genesis, coldStart] };
@@ -118,7 +122,7 @@ test("members are compared pairwise if there is no index that all signed", () =>
   expect(laggards).toEqual([addressIn(0)]);
 });
 
-test.each<readonly [string, Word[], RegExp]>([
+test.each<readonly [string, MemberCheckpoint[], RegExp]>([
   ["at no common index", [word(2, 3)], /^its newest is at index 3$/],
   ["that shows no checkpoint", [], /^no checkpoint that it signed$/],
 ])("a member %s fails, because nothing could be compared", (_what, own, actual) => {
@@ -173,7 +177,11 @@ test("only checkpoints signed by the member's own wallet count", async () => {
   });
   const none = { checkpoint, signature: "0x" };
   const signed = [await sign(0), await sign(1), none];
-  const { words, foreign } = await wordsOf(addressIn(0), signed, recoverCheckpointSigner);
+  const { words, foreign } = await verifyCheckpointSignatures(
+    addressIn(0),
+    signed,
+    recoverCheckpointSigner,
+  );
   expect(words).toEqual([{ wallet: addressIn(0), ...signed[0] }]);
   expect(foreign).toEqual([`index 9, signed by ${addressIn(1)}`, "index 9, signed by nobody"]);
 });

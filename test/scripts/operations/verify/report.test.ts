@@ -5,11 +5,11 @@ import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import type { MemberVerdict, Verdict } from "../../../../scripts/operations/verify/examine.ts";
 import { failed, ok, skipped } from "../../../../scripts/operations/verify/finding.ts";
 import {
-  documentOf,
+  formatRefusal,
+  formatReport,
   isAccepted,
   type Report,
-  refusalOf,
-  tableOf,
+  reportToJson,
 } from "../../../../scripts/operations/verify/report.ts";
 import { addressIn } from "../../../support/signedCheckpoints.ts";
 import { onChain, records, slots } from "../../commands/verify/samples.ts";
@@ -75,14 +75,16 @@ function reportOf(change: Partial<Verdict> = {}, quorumIsEnough = false): Report
 test("a cluster whose members all pass is verified", () => {
   const report = reportOf();
   expect(isAccepted(report)).toBe(true);
-  const lines = tableOf(report).split("\n");
+  const lines = formatReport(report).split("\n");
   expect(lines).toContain(`token-2, leader: ${addressIn(1)} at http://10.0.0.2:8080: ok`);
   expect(lines.at(-1)).toBe("Verified: all 3 members pass.");
-  expect(tableOf(report)).toMatch(/^root +"Intel SGX Root CA" \(SHA-256 44a0196b2b99f889b8e149e9/m);
+  expect(formatReport(report)).toMatch(
+    /^root +"Intel SGX Root CA" \(SHA-256 44a0196b2b99f889b8e149e9/m,
+  );
 });
 
 test("a passing member takes one line, and a failing member lists its failures", () => {
-  const lines = tableOf(reportOf({ members: withFailures(5) })).split("\n");
+  const lines = formatReport(reportOf({ members: withFailures(5) })).split("\n");
   const from = lines.findIndex((line) => line.startsWith("token-"));
   expect(lines.slice(from, -1)).toEqual([
     expect.stringMatching(/^token-1: .* ok$/),
@@ -99,7 +101,7 @@ test("an unreachable member shows the reason, and no checks", () => {
   const members = passing.map((member) =>
     member.slot === 5 ? { ...member, answers: false, passes: false, findings } : member,
   );
-  const lines = tableOf(reportOf({ members })).split("\n");
+  const lines = formatReport(reportOf({ members })).split("\n");
   expect(lines.slice(-3)).toEqual([
     "  does not answer: is it running? (/attestation: refused)",
     "",
@@ -114,15 +116,15 @@ test("members are shown by the names of their tokens", () => {
     [addressIn(5), "node1"],
   ]);
   const named = { ...report, place: { ...place, nodeNames } };
-  expect(tableOf(named)).toMatch(/^token-1: .*^node3, leader: .*^node1: /ms);
-  expect(tableOf(named)).toMatch(/; node1 fails at chain of trust\.$/);
-  expect(documentOf(named)).toMatchObject({
+  expect(formatReport(named)).toMatch(/^token-1: .*^node3, leader: .*^node1: /ms);
+  expect(formatReport(named)).toMatch(/; node1 fails at chain of trust\.$/);
+  expect(reportToJson(named)).toMatchObject({
     members: [{ node: null }, { node: "node3" }, { node: "node1" }],
   });
 });
 
 test("a verbose table shows details where they are useful", () => {
-  const table = tableOf({ ...reportOf({ members: withFailures(5) }), isVerbose: true });
+  const table = formatReport({ ...reportOf({ members: withFailures(5) }), isVerbose: true });
   expect(table).toMatch(/^ {2}measurements {4}event log, RTMR3 +ok$/m);
   expect(table).toMatch(/^ {2}freshness {7}nonce +ok +(5a){32}$/m);
   expect(table).toMatch(
@@ -135,9 +137,9 @@ test("one failing member fails the cluster, unless a quorum is enough", () => {
   const members = withFailures(5);
   const failure = "2 of 3 members pass; token-6 fails at chain of trust.";
   expect(isAccepted(reportOf({ members }))).toBe(false);
-  expect(tableOf(reportOf({ members }))).toMatch(new RegExp(`NOT verified: ${failure}$`));
+  expect(formatReport(reportOf({ members }))).toMatch(new RegExp(`NOT verified: ${failure}$`));
   expect(isAccepted(reportOf({ members }, true))).toBe(true);
-  expect(tableOf(reportOf({ members }, true))).toMatch(
+  expect(formatReport(reportOf({ members }, true))).toMatch(
     new RegExp(`\\nVerified by a quorum of 2: ${failure}$`),
   );
   expect(isAccepted(reportOf({ members: withFailures(0, 5) }, true))).toBe(false);
@@ -152,7 +154,7 @@ test("a fork fails the cluster, even if a quorum would be enough", () => {
   const forks = [{ beginning: "be", index: 9, words: [word("aa"), word("bb")] }];
   const report = reportOf({ logs: { forks, common: null, laggards: [] } as never }, true);
   expect(isAccepted(report)).toBe(false);
-  const table = tableOf(report);
+  const table = formatReport(report);
   expect(table).toContain(
     "Two logs: different checkpoints were signed at index 9 of beginning be.",
   );
@@ -165,7 +167,9 @@ test("a fork fails the cluster, even if a quorum would be enough", () => {
 test("a cluster before mandate 1, or without members, is not verified", () => {
   const cluster = { ...onChain, view: { ...onChain.view, mandate: mandate(0) } };
   expect(isAccepted(reportOf({ cluster }))).toBe(false);
-  expect(tableOf(reportOf({ cluster }))).toMatch(/; the contract's mandate 1 has not begun\.$/);
+  expect(formatReport(reportOf({ cluster }))).toMatch(
+    /; the contract's mandate 1 has not begun\.$/,
+  );
   expect(isAccepted(reportOf({ members: [] }))).toBe(false);
 });
 
@@ -174,17 +178,17 @@ test("the given node must pass, even if all members do", () => {
   const reason = "it answers for a stranger";
   const unknown = reportOf({ given: { endpoint, reason } }, true);
   expect(isAccepted(unknown)).toBe(false);
-  expect(tableOf(unknown)).toContain(`given: ${endpoint}: FAIL, ${reason}`);
+  expect(formatReport(unknown)).toContain(`given: ${endpoint}: FAIL, ${reason}`);
   const [member] = passing;
   if (member === undefined) expect.unreachable();
   const known = reportOf({ given: { ...member, endpoint } });
   expect(isAccepted(known)).toBe(true);
-  expect(tableOf(known)).toContain(
+  expect(formatReport(known)).toContain(
     `given, not the endpoint that the contract lists, token-1: ${addressIn(0)} at ${endpoint}: ok`,
   );
   const failing = reportOf({ given: { ...member, endpoint, passes: false, findings: unsound } });
   expect(isAccepted(failing)).toBe(false);
-  expect(tableOf(failing)).toMatch(
+  expect(formatReport(failing)).toMatch(
     /NOT verified: 3 of 3 members pass; given: http:\/\/elsewhere:8080\.$/,
   );
 });
@@ -192,12 +196,14 @@ test("the given node must pass, even if all members do", () => {
 test("pinning a TLS key is suggested only for a passing member of a verified cluster", () => {
   const members = passing.map((member) => ({ ...member, pin: `sha256//${member.slot}` }));
   const report = reportOf({ members });
-  expect(tableOf(report)).toContain("  curl -k --pinnedpubkey 'sha256//0' http://10.0.0.1:8080/st");
+  expect(formatReport(report)).toContain(
+    "  curl -k --pinnedpubkey 'sha256//0' http://10.0.0.1:8080/st",
+  );
   const unpinned = { ...report, place: { ...report.place, pinned: false } };
-  expect(tableOf(unpinned)).not.toContain("--pinnedpubkey");
+  expect(formatReport(unpinned)).not.toContain("--pinnedpubkey");
   const failing = members.map((member, at) => ({ ...member, passes: at > 0 }));
-  expect(tableOf(reportOf({ members: failing }))).not.toContain("--pinnedpubkey");
-  expect(tableOf(reportOf({ members: failing }, true))).toContain("'sha256//1'");
+  expect(formatReport(reportOf({ members: failing }))).not.toContain("--pinnedpubkey");
+  expect(formatReport(reportOf({ members: failing }, true))).toContain("'sha256//1'");
 });
 
 test("a cluster is not verified against a contract that only the node names", () => {
@@ -206,8 +212,8 @@ test("a cluster is not verified against a contract that only the node names", ()
     const { place, ...report } = reportOf({ members }, true);
     const unpinned = { ...report, place: { ...place, pinned: false, nodeUrl } };
     expect(isAccepted(unpinned)).toBe(false);
-    expect(documentOf(unpinned)).toMatchObject({ verified: false });
-    expect(tableOf(unpinned)).toMatch(
+    expect(reportToJson(unpinned)).toMatchObject({ verified: false });
+    expect(formatReport(unpinned)).toMatch(
       /\nNOT verified: .* members pass.*, for the contract that http:\/\/10\.0\.0\.1:8080 names\. If you mean it: --contract 0x(5f){20}$/,
     );
   }
@@ -218,7 +224,7 @@ test("the report shows an unpinned contract, a root that is not Intel's, and lag
     members: passing.map((member) => ({ ...member, ownRoot: "Simulated SGX Root CA" })),
     logs: { forks: [], common: null, laggards: [addressIn(5)] },
   });
-  const table = tableOf({
+  const table = formatReport({
     ...report,
     place: { ...place, pinned: false, nodeUrl: "http://10.0.0.1:8080" },
     trust,
@@ -230,7 +236,7 @@ test("the report shows an unpinned contract, a root that is not Intel's, and lag
     /^Quotes lead to the root "Simulated SGX Root CA"\. If you mean to .* --root dev/m,
   );
   expect(table).toContain("Behind the others' checkpoints: token-6.");
-  const owned = tableOf({ ...report, place, trust: { ...trust, rootIsIntels: false } });
+  const owned = formatReport({ ...report, place, trust: { ...trust, rootIsIntels: false } });
   expect(owned).toMatch(
     /^root +"Intel SGX Root CA": not Intel's, only as trustworthy as its source/m,
   );
@@ -238,20 +244,20 @@ test("the report shows an unpinned contract, a root that is not Intel's, and lag
 
 test("a one-line refusal also explains how to trust another root", () => {
   const members = withFailures(0, 1, 5);
-  expect(refusalOf(reportOf({ members }))).toMatch(/^NOT verified: 0 of 3 [^.]*\.$/);
+  expect(formatRefusal(reportOf({ members }))).toMatch(/^NOT verified: 0 of 3 [^.]*\.$/);
   const simulated = members.map((member) => ({ ...member, ownRoot: "Simulated SGX Root CA" }));
-  expect(refusalOf(reportOf({ members: simulated }))).toMatch(
+  expect(formatRefusal(reportOf({ members: simulated }))).toMatch(
     /^NOT verified: 0 of 3 .* Quotes lead to the root "Simulated SGX Root CA"\. .* --root dev/,
   );
 });
 
 test("one example shows how to pin the key of a member that passes", () => {
-  expect(tableOf(reportOf())).not.toContain("--pinnedpubkey");
+  expect(formatReport(reportOf())).not.toContain("--pinnedpubkey");
   const pinned = passing.map((member) => ({
     ...member,
     pin: member.slot === 0 ? null : `sha256//${member.slot}`,
   }));
-  const table = tableOf(reportOf({ members: pinned }));
+  const table = formatReport(reportOf({ members: pinned }));
   expect(table.match(/^ {2}curl .*/gm)).toEqual([
     "  curl -k --pinnedpubkey 'sha256//1' http://10.0.0.2:8080/status",
   ]);
@@ -260,13 +266,13 @@ test("one example shows how to pin the key of a member that passes", () => {
 test("the suggested curl command contains nothing of a registered endpoint's path", () => {
   const endpoint = "https://10.0.0.1/$(reboot);reboot";
   const members = passing.map((member) => ({ ...member, endpoint, pin: "sha256//0" }));
-  expect(tableOf(reportOf({ members })).match(/^ {2}curl .*/gm)).toEqual([
+  expect(formatReport(reportOf({ members })).match(/^ {2}curl .*/gm)).toEqual([
     "  curl -k --pinnedpubkey 'sha256//0' https://10.0.0.1/status",
   ]);
 });
 
 test("the JSON output contains the whole verdict", () => {
-  const document = JSON.parse(JSON.stringify(documentOf(reportOf({ members: withFailures(1) }))));
+  const document = JSON.parse(JSON.stringify(reportToJson(reportOf({ members: withFailures(1) }))));
   expect(document).toMatchObject({
     verified: false,
     summary: "NOT verified: 2 of 3 members pass; token-2 fails at chain of trust.",

@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import type { MemberRecord } from "../../../../node/src/runtime/ports.ts";
-import type { MembersAnswer, StatusAnswer } from "../../../../scripts/operations/verify/node.ts";
-import { type NodeAnswers, rosterFindings } from "../../../../scripts/operations/verify/roster.ts";
+import type {
+  MembersResponse,
+  StatusResponse,
+} from "../../../../scripts/operations/verify/node.ts";
+import { checkRoster, type NodeResponses } from "../../../../scripts/operations/verify/roster.ts";
 import { addressIn } from "../../../support/signedCheckpoints.ts";
 import {
   membersSaid,
@@ -15,9 +18,9 @@ const [record] = records as readonly [MemberRecord];
 const answer = <Value>(value: Value) => ({ kind: "answer", value }) as const;
 const none = { kind: "none", reason: "no answer in 10 ms" } as const;
 
-function find(said: Partial<NodeAnswers>, change: Partial<MemberRecord> = {}) {
+function find(said: Partial<NodeResponses>, change: Partial<MemberRecord> = {}) {
   const whole = { status: answer(statusBy(0)), members: answer(membersSaid()), ...said };
-  return rosterFindings({ ...record, ...change }, whole, onChain);
+  return checkRoster({ ...record, ...change }, whole, onChain);
 }
 
 const failuresOf = (...given: Parameters<typeof find>) =>
@@ -33,7 +36,7 @@ test("a member whose view of the cluster matches the contract passes", () => {
   ]);
 });
 
-const wrongStatus: readonly (readonly [string, Partial<StatusAnswer>])[] = [
+const wrongStatus: readonly (readonly [string, Partial<StatusResponse>])[] = [
   ["cluster", { chain: { id: 1, contract: onChain.contract, block: 9 } }],
   ["cluster", { chain: { id: onChain.chainId, contract: stranger, block: 9 } }],
   ["mandate", { mandate: 3 }],
@@ -48,10 +51,10 @@ test.each(wrongStatus)(
   },
 );
 
-const altered = (change: Partial<MembersAnswer[number]>): MembersAnswer =>
+const altered = (change: Partial<MembersResponse[number]>): MembersResponse =>
   membersSaid().map((row) => (row.slot === 5 ? { ...row, ...change } : row));
 
-test.each<readonly [string, MembersAnswer, RegExp]>([
+test.each<readonly [string, MembersResponse, RegExp]>([
   ["another wallet", altered({ wallet: stranger }), new RegExp(`slot 5, token 6, ${stranger}`)],
   ["another endpoint", altered({ endpoint: "http://10.6.6.6" }), /, http:\/\/10\.6\.6\.6$/],
   ["another instance", altered({ instanceId: "99".repeat(20) }), /instance (99){20}, /],

@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { RefusedError, UnansweredError } from "../../../../node/client/index.ts";
 import { description } from "../../../../node/src/services/jobs/schema.ts";
-import { attempt } from "../../../../scripts/operations/worker/attempt.ts";
+import { startAttempt } from "../../../../scripts/operations/worker/attempt.ts";
 import type { Market } from "../../../../scripts/operations/worker/market.ts";
-import type { Ended, Task } from "../../../../scripts/operations/worker/program.ts";
+import type { ProgramExit, Task } from "../../../../scripts/operations/worker/program.ts";
 
 test("a job reports its progress, and stops at its deadline even if no member responds", async () => {
   const job = description.parse({
@@ -22,14 +22,14 @@ test("a job reports its progress, and stops at its deadline even if no member re
     throw new UnansweredError("nobody is there", { outcome: "indefinite", idempotencyKey: null });
   };
   const [said, signs]: [string[], object[]] = [[], []];
-  const stopped = Promise.withResolvers<Ended>();
+  const stopped = Promise.withResolvers<ProgramExit>();
   const running = {
     ended: stopped.promise,
     progress: () => 42,
     pause: async () => undefined,
     stop: async () => stopped.resolve({ exitCode: null, output: "" }),
   };
-  const { ended } = attempt("c1", {
+  const { ended } = startAttempt("c1", {
     market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
     content: { fetch: () => expect.unreachable(), keep: () => expect.unreachable() },
     programs: { wasm: { start: async () => running } },
@@ -62,7 +62,7 @@ async function failure({ reward, exitCode, ...options }: Failing) {
     return { ended, progress: () => 0, pause: async () => undefined, stop: async () => undefined };
   }
   const keep = () => Promise.reject(new Error("no room for the answer"));
-  const { ended } = attempt("c1", {
+  const { ended } = startAttempt("c1", {
     ...options,
     market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
     content: { fetch: () => expect.unreachable(), keep },
@@ -110,7 +110,7 @@ async function success(reward: string, options: { readonly shareOutput?: true } 
     const ended = Promise.resolve({ exitCode: 0, output: "the answer" });
     return { ended, progress: () => 0, pause: async () => undefined, stop: async () => undefined };
   }
-  const { ended } = attempt("c1", {
+  const { ended } = startAttempt("c1", {
     ...options,
     market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
     content: { fetch: () => expect.unreachable(), keep: async () => "cid" },

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { spawned } from "../../../../scripts/operations/worker/child.ts";
+import { spawnJobProcess } from "../../../../scripts/operations/worker/child.ts";
 
 test("jobs run in their own process groups, so Ctrl-C reaches only the worker", async () => {
-  const { pid, ended } = spawned("sh", ["-c", "ps -o pgid= -p $$"], process.env);
+  const { pid, ended } = spawnJobProcess("sh", ["-c", "ps -o pgid= -p $$"], process.env);
   expect(Number((await ended).output)).toBe(pid);
 });
 
 test("a job's progress is the last line that is only a percentage", async () => {
   const progressOf = async (text: string) => {
-    const { ended, progress } = spawned("printf", ["%b", text], process.env);
+    const { ended, progress } = spawnJobProcess("printf", ["%b", text], process.env);
     await ended;
     return progress();
   };

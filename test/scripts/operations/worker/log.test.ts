@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test } from "vitest";
 import { RefusedError, UnansweredError } from "../../../../node/client/index.ts";
-import { type Piece, sendLog } from "../../../../scripts/operations/worker/log.ts";
+import { createLogSender, type Piece } from "../../../../scripts/operations/worker/log.ts";
 
 function logTo(failures: Error[]) {
   const sent: Piece[] = [];
-  const log = sendLog(async (piece) => {
+  const log = createLogSender(async (piece) => {
     sent.push(piece);
     if (failures.length > 0) throw failures.shift();
   });

@@ -2,7 +2,11 @@ import { execFileSync } from "node:child_process";
 import { mkdir, symlink, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { outputMax, outputOf, textWith } from "../../../../scripts/operations/worker/output.ts";
+import {
+  appendFileList,
+  outputMax,
+  readOutput,
+} from "../../../../scripts/operations/worker/output.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 test("a result is the regular files, including those in folders, sorted by path", async () => {
@@ -14,9 +18,9 @@ test("a result is the regular files, including those in folders, sorted by path"
   await symlink(join(elsewhere, "secret"), join(folder, "link"));
   await symlink(elsewhere, join(folder, "frames/folder"));
   execFileSync("mkfifo", [join(folder, "pipe")]);
-  const output = await outputOf(folder);
+  const output = await readOutput(folder);
   expect(output.files.map(({ bytes }) => Buffer.from(bytes).toString())).toEqual(paths);
-  expect(textWith("done", output, ["c1", "c2", "c1"]).split("\n")).toEqual([
+  expect(appendFileList("done", output, ["c1", "c2", "c1"]).split("\n")).toEqual([
     "done",
     "The worker handed in these files of /output:",
     "c1  Bericht März.txt",
@@ -29,10 +33,10 @@ test("a result is the regular files, including those in folders, sorted by path"
 
 test("a job's text stays as it is for one file, and within its limit for the most files", () => {
   const file = { path: "a\n".repeat(1_000), bytes: new Uint8Array() };
-  expect(textWith("4", { files: [file], leftOut: 0 }, ["c1"])).toBe("4");
+  expect(appendFileList("4", { files: [file], leftOut: 0 }, ["c1"])).toBe("4");
   const files = Array.from({ length: outputMax.files }, () => file);
   const cids = files.map(() => "c".repeat(59));
-  const text = textWith("x".repeat(65_536), { files, leftOut: 0 }, cids);
+  const text = appendFileList("x".repeat(65_536), { files, leftOut: 0 }, cids);
   expect(text).toHaveLength(65_536);
   expect(text.match(/^c{59} /gm)).toHaveLength(outputMax.files);
 });
@@ -40,7 +44,7 @@ test("a job's text stays as it is for one file, and within its limit for the mos
 test("folders count towards the limit on entries", async () => {
   const folder = temporaryFolder();
   for (let each = 0; each <= outputMax.entries; each++) await mkdir(join(folder, `${each}`));
-  await expect(outputOf(folder)).rejects.toThrow("too many entries: expected at most 1024");
+  await expect(readOutput(folder)).rejects.toThrow("too many entries: expected at most 1024");
 });
 
 test("the total size of the files is limited", async () => {
@@ -48,11 +52,11 @@ test("the total size of the files is limited", async () => {
   await writeFile(join(folder, "a"), "a");
   await writeFile(join(folder, "b"), "");
   await truncate(join(folder, "b"), outputMax.bytes);
-  await expect(outputOf(folder)).rejects.toThrow("too large");
+  await expect(readOutput(folder)).rejects.toThrow("too large");
 });
 
 test("the number of files is limited", async () => {
   const folder = temporaryFolder();
   for (let each = 0; each <= outputMax.files; each++) await writeFile(join(folder, `${each}`), "");
-  await expect(outputOf(folder)).rejects.toThrow("257 files: expected at most 256");
+  await expect(readOutput(folder)).rejects.toThrow("257 files: expected at most 256");
 });

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { createResting } from "../../../../scripts/operations/worker/rest.ts";
+import { createPauseControl } from "../../../../scripts/operations/worker/rest.ts";
 
 test("a program rests as long as anybody asks for it, also where they asked before it began", async () => {
-  const resting = createResting();
+  const resting = createPauseControl();
   const told: boolean[] = [];
   const pause = async (isPaused: boolean) => void told.push(isPaused);
   const settled = () => new Promise(setImmediate);

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { description } from "../../../../node/src/services/jobs/schema.ts";
 import { openFolders, removeLeftFolders } from "../../../../scripts/operations/worker/folders.ts";
-import { wasmProgram } from "../../../../scripts/operations/worker/wasm.ts";
+import { createWasmProgram } from "../../../../scripts/operations/worker/wasm.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { printsVariables } from "../../../support/printsVariables.ts";
 
@@ -51,7 +51,7 @@ async function begin(command: readonly string[], { module = words, env = {} }: G
   await writeFile(join(folder, "secret"), "of this machine");
   const requirements = { cpu: 1, memoryMb: 64 };
   const its = { kind: "wasm", module: "a".repeat(32), command, requirements, deadline: 1 };
-  const program = wasmProgram({
+  const program = createWasmProgram({
     fetch: async () => module,
     keep: () => expect.unreachable("nothing is kept"),
   });
@@ -138,7 +138,7 @@ test("a module that is paused when its worker is killed is stopped by the next r
   const { remove, ...folders } = await openFolders(owner);
   const its = { kind: "wasm", module: "a".repeat(32), requirements: { cpu: 1, memoryMb: 64 } };
   const task = { name: "job", description: description.parse({ ...its, deadline: 1 }), env: {} };
-  const program = wasmProgram({
+  const program = createWasmProgram({
     fetch: async () => Buffer.from(modules.loops, "base64"),
     keep: () => expect.unreachable("nothing is kept"),
   });

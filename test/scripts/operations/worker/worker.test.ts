@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RefusedError } from "../../../../node/client/index.ts";
 import type { Market } from "../../../../scripts/operations/worker/market.ts";
-import { type WorkerOptions, work } from "../../../../scripts/operations/worker/worker.ts";
+import { runWorker, type WorkerOptions } from "../../../../scripts/operations/worker/worker.ts";
 
 const capabilities = { cpu: 1, memoryMb: 64, docker: false, wasm: true, network: false };
 
@@ -15,7 +15,7 @@ function workerWith(heard: unknown[], options: Pick<WorkerOptions, "jobsMax" | "
     throw new RefusedError(taken, { outcome: "definite", idempotencyKey: null });
   };
   const market = { speak, ask: async () => [{ id: "c1" }, { id: "c2" }] };
-  return work({
+  return runWorker({
     market: market as unknown as Market,
     programs: {},
     say: () => undefined,

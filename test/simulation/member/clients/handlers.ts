@@ -1,11 +1,11 @@
 /** Passes the plain requests of the clients to the node's handlers of etcd's API, in place of gRPC. */
 
 import { calls } from "../../../../node/src/http/etcd/api.ts";
-import { type Call, failureOf } from "../../../../node/src/http/etcd/context.ts";
-import { begin, streams } from "../../../../node/src/http/etcd/streams.ts";
+import { type Call, toFailure } from "../../../../node/src/http/etcd/context.ts";
+import { openStreamHandler, streams } from "../../../../node/src/http/etcd/streams.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import {
   type Compare,
   type Found,
@@ -34,7 +34,7 @@ export async function handle(call: Call, request: Request): Promise<Outcome> {
 
 /** @throws the error itself if no client should ever get it */
 export function describeError(error: unknown): Outcome {
-  const { code, message } = failureOf(error);
+  const { code, message } = toFailure(error);
   if (Object.values<string>(refusals).includes(message)) return { refused: message };
   if (message.endsWith("timed out") || code === deadlineExceeded) return { unknown: message };
   if (code === unavailable || code === resourceExhausted) return { declined: message };
@@ -92,7 +92,7 @@ function openStream<Response>(
 ) {
   const streaming = streams[`etcdserverpb.${name}`];
   if (streaming === undefined) throw new Error(`etcd's API has no ${name}`);
-  const conversation = begin(streaming, call, answers);
+  const conversation = openStreamHandler(streaming, call, answers);
   return {
     send: (request: object) => conversation?.receive(create(streaming.request, request)),
     drained: () => conversation?.drained(),
@@ -144,13 +144,13 @@ function decodeWatchResponse(response: schema.WatchResponse): WatchResponse {
 }
 
 function encodeKeys({ key, range_end = "" }: Keys) {
-  return { key: bytesOf(key), range_end: bytesOf(range_end) };
+  return { key: toBytes(key), range_end: toBytes(range_end) };
 }
 
 function encodeCompare(compare: Compare): schema.Compare {
-  const key = bytesOf(compare.key);
+  const key = toBytes(compare.key);
   return "value" in compare
-    ? create(schema.compare, { key, target: "VALUE", value: bytesOf(compare.value) })
+    ? create(schema.compare, { key, target: "VALUE", value: toBytes(compare.value) })
     : create(schema.compare, { key, target: "MOD", mod_revision: compare.mod_revision });
 }
 
@@ -168,7 +168,7 @@ function encodeOperation(operation: Operation): schema.RequestOp {
   }
   const request_put = create(schema.putRequest, {
     key: keys.key,
-    value: bytesOf(operation.value),
+    value: toBytes(operation.value),
     lease: BigInt(operation.lease ?? 0),
     ignore_value: operation.ignore_value === true,
     prev_kv,

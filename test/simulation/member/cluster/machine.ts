@@ -1,5 +1,5 @@
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
-import type { Service } from "../../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../../node/src/runtime/service.ts";
 import type { VirtualDisk } from "../system/disk.ts";
 import type { Process } from "../system/scheduler.ts";
 
@@ -33,7 +33,7 @@ export type Running = {
 };
 
 export type Node = {
-  readonly service: Service;
+  readonly service: NodeApi;
   /** Hands over and closes the journal, as after SIGTERM. */
   stop(): Promise<void>;
 };

@@ -10,7 +10,7 @@ import { defaultLimits } from "../../../../node/src/transport/limits.ts";
 import {
   createRequests,
   type Requests,
-  unreachable,
+  unreachableError,
 } from "../../../../node/src/transport/requests.ts";
 import { newestRevision } from "../../../../node/src/transport/revision.ts";
 import { isAlive, nowMs, type Process, post, random } from "../system/scheduler.ts";
@@ -81,7 +81,7 @@ export function createNetwork(latencyMs: number): Network {
     const { from, there, back, requests } = channel;
     const frame = decodeFrame(body, sha256Chain);
     if (frame.kind === "message") there.to.events.message(from.boot, frame.message);
-    else if (frame.kind === "response") requests.answer(frame.id, frame.response);
+    else if (frame.kind === "response") requests.resolve(frame.id, frame.response);
     else if (frame.kind === "request") {
       void there.to.events
         .request(from.boot, frame.request)
@@ -185,7 +185,7 @@ function createPeers(endpoint: Endpoint, send: (channel: Channel, frame: Frame) 
     },
     request: (to, request, timeoutMs) =>
       findChannel(to)?.requests.ask(request, timeoutMs) ??
-      Promise.reject(unreachable(to.member, "no-channel")),
+      Promise.reject(unreachableError(to.member, "no-channel")),
     traffic: (member) => ({
       connected: endpoint.outbound.has(member),
       roundTripMs: null,

@@ -5,12 +5,12 @@ import { readConfig } from "../../../../node/src/config/config.ts";
 import { protocolSettings } from "../../../../node/src/config/protocol.ts";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
-import { createService } from "../../../../node/src/runtime/calls/answers.ts";
-import { isCalm } from "../../../../node/src/runtime/calls/leading.ts";
+import { createNodeApi } from "../../../../node/src/runtime/calls/answers.ts";
+import { isStable } from "../../../../node/src/runtime/calls/leading.ts";
 import {
-  askMembersForTime,
   checkEveryMs,
   createClockMonitor,
+  fetchMemberTimes,
 } from "../../../../node/src/runtime/clock/clockMonitor.ts";
 import {
   type ClientWork,
@@ -25,7 +25,7 @@ import { createElectionLog } from "../../../../node/src/runtime/report/electionL
 import { sha256Bytes, sha256Chain, sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { StorageError } from "../../../../node/src/storage/faults.ts";
 import { openJournal } from "../../../../node/src/storage/journal.ts";
-import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { toBytes } from "../../../../node/src/store/bytes.ts";
 import type { Scenario } from "../scenario.ts";
 import { randomBytes } from "../system/crypto.ts";
 import { dataDirectory } from "../system/fs.ts";
@@ -61,7 +61,7 @@ const notModelled = () => Promise.reject(new Error("the simulation has no enclav
 export function startNode(options: NodeOptions): Node {
   const { bootKey } = options.boot;
   const nodeState = newNodeState({ bootKey, endpoint: "", version: "", startedMs: 0 });
-  const service = createService({
+  const service = createNodeApi({
     nodeState,
     nowMs: () => performance.now(),
     callMsMax: options.scenario.callMsMax,
@@ -116,7 +116,7 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     refreshView: () => watch.refresh(),
     hurryView: () => watch.hurry(),
     sha256: sha256Bytes,
-    makeSalt: () => bytesOf(randomBytes(16).toString("latin1")),
+    makeSalt: () => toBytes(randomBytes(16).toString("latin1")),
     rootPassword: null,
     services: [],
     aliases: [],
@@ -145,14 +145,14 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
   const watch = watchChain({
     chain,
     pollMs: 60_000,
-    isCalm: () => isCalm(member.runner.replica()),
+    isCalm: () => isStable(member.runner.replica()),
     onView: member.onView,
     onError: ignore,
     signal: new AbortController().signal,
   });
   const checkClock = createClockMonitor({
     clock: member.clock,
-    askMembers: () => askMembersForTime(member),
+    fetchMemberTimes: () => fetchMemberTimes(member),
     rpc: () => readPendingBlock(options.chain),
     log,
   });

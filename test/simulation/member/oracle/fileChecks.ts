@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import { visitVersions } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
-import { fileBytesOf, StoredVersion } from "../../../../node/src/store/storedValues.ts";
+import { StoredVersion, sizeInFile } from "../../../../node/src/store/storedValues.ts";
 import { letterAt } from "../../names.ts";
 import { Violation } from "../../oracle/violation.ts";
 import type { Cluster } from "../cluster/cluster.ts";
@@ -93,7 +93,7 @@ export function findWaste({ machines }: Cluster): string | null {
         (all, [path, { size }]) => all + (pattern.test(path) ? size : 0),
         0,
       );
-    const keptBytes = listStored(machine).reduce((all, each) => all + fileBytesOf(each), 0);
+    const keptBytes = listStored(machine).reduce((all, each) => all + sizeInFile(each), 0);
     const [valueBytes, allBytes] = [sum(/\.values$/), sum(/\.(values|index)$/)];
     const usedBytes = machine.running?.member?.files.usage().bytes ?? 0;
     const name = letterAt(machine.site);
@@ -118,6 +118,6 @@ function isOnDisk({ disk }: Machine, version: StoredVersion): boolean {
   const { file, offset, valueHash } = version;
   const bytes = disk.files.get(`${dataDirectory}/${file.name}`)?.bytes ?? Buffer.alloc(0);
   return (
-    hash("sha256", bytes.subarray(offset, offset + fileBytesOf(version)), "binary") === valueHash
+    hash("sha256", bytes.subarray(offset, offset + sizeInFile(version)), "binary") === valueHash
   );
 }

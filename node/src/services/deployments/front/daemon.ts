@@ -1,22 +1,28 @@
-/** A member's part in the fronts: it listens at all of them, and takes connections for its own replicas. */
+/** A member's side of the fronts: it listens on all front ports, and accepts connections for its own replicas. */
 import { setTimeout as pause } from "node:timers/promises";
 import { type At, z } from "../../../framework/service.ts";
-import type { Address, Entrance } from "../../../framework/streams.ts";
-import { addressIn, findContainer } from "../member/containers.ts";
-import { engineAt } from "../member/engine.ts";
+import type { Address, StreamListener } from "../../../framework/streams.ts";
+import { findContainer, findPortAddress } from "../member/containers.ts";
+import { createEngineClient } from "../member/engine.ts";
 import { findWorkloadHost } from "../member/findWorkloadHost.ts";
 import { oneAtATime } from "../member/oneAtATime.ts";
-import type { books } from "../tables.ts";
-import { type Backend, type Front, frontsIn, type PortRange, routesTo } from "./fronts.ts";
+import type { deploymentTables } from "../tables.ts";
+import {
+  type Backend,
+  type Front,
+  listFronts,
+  type PortRange,
+  roundRobinRoutes,
+} from "./fronts.ts";
 
-type MemberContext = At<typeof books>;
+type MemberContext = At<typeof deploymentTables>;
 
 /** Well within the time for which a replica goes on serving after it was asked to stop. */
-const lookMs = { busy: 250, idle: 1_000 } as const;
-/** Anybody may connect, and a front has room for only so many. */
+const pollIntervalMs = { busy: 250, idle: 1_000 } as const;
+/** Idle timeout. Anybody may connect, and a front holds a limited number of connections. */
 const idleMsMax = 300_000;
-const againMs = 10_000;
-const nameOf = (port: number) => `front:${port}`;
+const retryMs = 10_000;
+const streamName = (port: number) => `front:${port}`;
 
 /** @param socket the container engine's; null if this member runs no replicas */
 export async function serveFronts(
@@ -27,75 +33,77 @@ export async function serveFronts(
   const streams = at.streams();
   if (streams === null) throw new Error("this node has no streams");
   let fronts: ReadonlyMap<number, Front> = new Map();
-  const addresses = socket === null ? null : createAddresses(at, socket);
+  const addresses = socket === null ? null : createAddressCache(at, socket);
   for (let port = range.first; port <= range.last; port += 1) {
-    streams.offer(nameOf(port), (id) => {
+    streams.offer(streamName(port), (id) => {
       const backend = fronts.get(port)?.backends.find(({ replica }) => replica.id === id);
       return backend?.replica.member === at.member ? (addresses?.of(backend) ?? null) : null;
     });
   }
   const connections = new Map<number, number>();
-  const entranceAt = (host: string, front: Front): Entrance => ({
+  const createListener = (host: string, front: Front): StreamListener => ({
     host,
     port: front.at,
-    name: nameOf(front.at),
+    name: streamName(front.at),
     idleMsMax,
     routes: () => {
       const nth = connections.get(front.at) ?? 0;
       connections.set(front.at, nth + 1);
-      return routesTo(front, nth);
+      return roundRobinRoutes(front, nth);
     },
   });
-  // Replicas come by the engine's bridge, where a node that serves only its own machine does not listen.
+  // Replicas connect through the engine's bridge, on which a node that is bound to loopback does not listen.
   const needsBridge = socket !== null && ["127.0.0.1", "localhost", "::1"].includes(streams.host);
   let bridge: string | null = null;
-  const asking = oneAtATime(at, "replicas do not reach the fronts", againMs);
-  const entrances = streams.createEntrances();
+  const runBridgeLookup = oneAtATime(at, "replicas do not reach the fronts", retryMs);
+  const listeners = streams.createEntrances();
   try {
     for (;;) {
-      fronts = at.read((c) => frontsIn(c, range));
+      fronts = at.read((c) => listFronts(c, range));
       const all = [...fronts.values()];
       addresses?.keepOnly(all.flatMap(({ backends }) => backends));
       const used = all.filter(({ isUsed }) => isUsed);
-      await entrances.set([
-        ...all.map((front) => entranceAt(streams.host, front)),
-        ...used.flatMap((front) => (bridge === null ? [] : entranceAt(bridge, front))),
+      await listeners.set([
+        ...all.map((front) => createListener(streams.host, front)),
+        ...used.flatMap((front) => (bridge === null ? [] : createListener(bridge, front))),
       ]);
       if (needsBridge && used.length > 0 && bridge === null) {
-        asking(async () => {
-          bridge = await bridgeOf(socket);
+        runBridgeLookup(async () => {
+          bridge = await fetchBridgeAddress(socket);
         });
       }
-      await pause(all.length > 0 ? lookMs.busy : lookMs.idle, undefined, { signal: at.signal });
+      await pause(all.length > 0 ? pollIntervalMs.busy : pollIntervalMs.idle, undefined, {
+        signal: at.signal,
+      });
     }
   } finally {
-    await entrances.set([]);
+    await listeners.set([]);
   }
 }
 
 /** Asks the engine once for each start of a replica, because each start may publish other ports. */
-function createAddresses(at: MemberContext, socket: string) {
+function createAddressCache(at: MemberContext, socket: string) {
   const known = new Map<string, Promise<Address | null>>();
-  const keyOf = ({ replica: { deployment, id, restarts, urls }, port }: Backend) =>
+  const cacheKey = ({ replica: { deployment, id, restarts, urls }, port }: Backend) =>
     JSON.stringify([deployment, id, restarts, urls, port]);
 
   async function find({ replica, port }: Backend): Promise<Address | null> {
     const { workloadHost } = await findWorkloadHost(socket, at);
     const container = await findContainer(workloadHost, `${replica.deployment}/${replica.id}`);
     if (container === null) throw new Error("its container is gone");
-    return addressIn(workloadHost, container, port);
+    return findPortAddress(workloadHost, container, port);
   }
 
   return {
     of(backend: Backend): Promise<Address | null> {
-      const key = keyOf(backend);
+      const key = cacheKey(backend);
       const found = known.get(key) ?? find(backend);
       known.set(key, found);
       found.catch(() => known.delete(key));
       return found;
     },
     keepOnly(backends: readonly Backend[]): void {
-      const wanted = new Set(backends.map(keyOf));
+      const wanted = new Set(backends.map(cacheKey));
       for (const key of known.keys()) if (!wanted.has(key)) known.delete(key);
     },
   };
@@ -105,8 +113,8 @@ const subnet = z.object({ Subnet: z.string(), Gateway: z.string().optional() });
 const network = z.object({ IPAM: z.object({ Config: z.array(subnet) }) });
 
 /** The address that the engine gives containers for `host-gateway`. */
-async function bridgeOf(socket: string): Promise<string> {
-  const { IPAM } = network.parse(await engineAt(socket).json("GET", "/networks/bridge"));
+async function fetchBridgeAddress(socket: string): Promise<string> {
+  const { IPAM } = network.parse(await createEngineClient(socket).json("GET", "/networks/bridge"));
   const found = IPAM.Config.find(({ Subnet }) => !Subnet.includes(":"));
   if (found === undefined) throw new Error("the engine's bridge has no IPv4 address");
   // After its first start, an engine may name only the subnet. It has the first address there.

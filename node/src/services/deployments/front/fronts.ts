@@ -6,11 +6,11 @@ import type { DeploymentSpec } from "../spec.ts";
 import {
   type Deployment,
   type DeploymentCall,
-  type Former,
+  findReplicaVersion,
+  listReplicas,
   type Member,
+  type PreviousVersion,
   type Replica,
-  replicasOf,
-  versionOf,
 } from "../tables.ts";
 
 /** FRONT_PORTS; both ends are included. */
@@ -26,13 +26,13 @@ export type Backend = { readonly replica: Replica; readonly port: number };
 
 type Tables = {
   readonly deployments: Rows<Deployment>;
-  readonly formers: Rows<Former>;
+  readonly formers: Rows<PreviousVersion>;
   readonly replicas: Rows<Replica>;
   readonly members: Rows<Member>;
 };
 
 /** The fronts by their ports. A contract can give two deployments one port: the older one keeps it. */
-export function frontsIn(c: Tables, range: PortRange): ReadonlyMap<number, Front> {
+export function listFronts(c: Tables, range: PortRange): ReadonlyMap<number, Front> {
   const all = [...c.deployments.entries()].map(([, deployment]) => deployment);
   const specs = [...all, ...all.flatMap(({ name }) => c.formers.get(name) ?? [])];
   const used = new Set(specs.flatMap(({ spec }) => spec.uses ?? []));
@@ -40,11 +40,13 @@ export function frontsIn(c: Tables, range: PortRange): ReadonlyMap<number, Front
   for (const { name, spec } of all.sort((a, b) => a.createdMs - b.createdMs)) {
     for (const { at, port } of spec.front ?? []) {
       if (fronts.has(at) || !isWithin(range, at)) continue;
-      const serving = replicasOf(c, name).filter((each) => each.wanted && isServing(c, each));
+      const serving = listReplicas(c, name).filter((each) => each.wanted && isServing(c, each));
       // During an update, the old replicas may serve this front on another port.
       const backends = serving.map((replica) => ({
         replica,
-        port: versionOf(c, replica)?.spec.front?.find((its) => its.at === at)?.port ?? port,
+        port:
+          findReplicaVersion(c, replica)?.spec.front?.find((candidate) => candidate.at === at)
+            ?.port ?? port,
       }));
       fronts.set(at, { at, isUsed: used.has(name), backends });
     }
@@ -53,7 +55,7 @@ export function frontsIn(c: Tables, range: PortRange): ReadonlyMap<number, Front
 }
 
 /** Replicas take turns. If one cannot be reached, the next ones are tried. @param nth counts the connections */
-export function routesTo({ backends }: Front, nth: number): readonly Route[] {
+export function roundRobinRoutes({ backends }: Front, nth: number): readonly Route[] {
   const routes = backends.map(({ replica }) => ({ member: replica.member, target: replica.id }));
   const first = nth % Math.max(1, routes.length);
   return [...routes.slice(first), ...routes.slice(0, first)];
@@ -64,9 +66,14 @@ export function routesTo({ backends }: Front, nth: number): readonly Route[] {
  *
  * @returns `closed`: those that cannot stay, because the former version lacks their port
  */
-export function frontsOnReturn(present: DeploymentSpec, { front = [], ports }: DeploymentSpec) {
-  const added = (present.front ?? []).filter(({ at }) => !front.some((its) => its.at === at));
-  const served = added.filter(({ port }) => ports.some((its) => its.port === port));
+export function frontsAfterRollback(
+  present: DeploymentSpec,
+  { front = [], ports }: DeploymentSpec,
+) {
+  const added = (present.front ?? []).filter(
+    ({ at }) => !front.some((candidate) => candidate.at === at),
+  );
+  const served = added.filter(({ port }) => ports.some((candidate) => candidate.port === port));
   return { front: [...front, ...served], closed: added.filter((each) => !served.includes(each)) };
 }
 
@@ -89,7 +96,7 @@ export function requireFreeFronts(
       c.refuse(409, "front.outside", { detail: `front: expected one of ${allowed}, got ${at}` });
     }
     for (const [other, { spec }] of c.deployments.entries()) {
-      if (other === name || !spec.front?.some((its) => its.at === at)) continue;
+      if (other === name || !spec.front?.some((candidate) => candidate.at === at)) continue;
       const detail = `port ${at} is in front of ${other}: expected another one of ${allowed}`;
       c.refuse(409, "front.taken", { detail });
     }

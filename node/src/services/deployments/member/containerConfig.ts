@@ -8,18 +8,18 @@
 import { hash } from "node:crypto";
 import { posix } from "node:path";
 import { sortedJson } from "../../typedCall.ts";
-import { type Template, templateOf } from "../spec.ts";
+import { type Template, templateSchema } from "../spec.ts";
 
 export const socketMount = "/run/dstack-cluster";
 const processesMax = 512;
 const logBytes = { "max-size": "1m", "max-file": "2" };
 /** If memory runs out, the kernel ends workloads before the node. */
-const firstToEnd = 500;
+const oomScoreAdjustment = 500;
 
 /** `volume` is the engine's name for it. */
 export type Mount = { readonly volume: string; readonly path: string };
 
-export type Replica = {
+export type ContainerOptions = {
   readonly template: Template;
   /** The engine's name for the image. */
   readonly image: string;
@@ -39,11 +39,11 @@ export type Replica = {
 
 /** Identifies a replica's template in its container's label and in evidence. @returns SHA-256, 64 hex digits */
 export function templateHash(spec: Template): string {
-  return hash("sha256", sortedJson(templateOf.parse(spec)));
+  return hash("sha256", sortedJson(templateSchema.parse(spec)));
 }
 
 /** The body of `POST /containers/create`. */
-export function containerFor(replica: Replica): object {
+export function buildContainerConfig(replica: ContainerOptions): object {
   const { template, image, env, labels, socketFolder, network, publishedAt } = replica;
   const { command, entrypoint = [], ports, resources, capabilities } = template;
   const memory = resources.memoryMb * 2 ** 20;
@@ -75,7 +75,7 @@ export function containerFor(replica: Replica): object {
       Memory: memory,
       MemorySwap: memory,
       PidsLimit: processesMax,
-      OomScoreAdj: firstToEnd,
+      OomScoreAdj: oomScoreAdjustment,
       NanoCpus: Math.round(resources.cpu * 1e9),
       Ulimits: [{ Name: "core", Soft: 0, Hard: 0 }],
       NetworkMode: network ?? "none",
@@ -85,7 +85,7 @@ export function containerFor(replica: Replica): object {
       ...(template.uses && {
         ExtraHosts: template.uses.map((name) => `${name}.cluster:host-gateway`),
       }),
-      Tmpfs: inMemory(replica, resources.memoryMb),
+      Tmpfs: buildTmpfsMounts(replica, resources.memoryMb),
       Mounts: [
         { Type: "bind", Source: socketFolder, Target: socketMount, ReadOnly: true },
         ...replica.mounts.map(({ volume, path }) => ({
@@ -106,8 +106,8 @@ export function containerFor(replica: Replica): object {
  *
  * @throws Error if one of the image's would hide a part of a volume, so that each restart loses its data
  */
-function inMemory(
-  { template, volumes, mounts }: Replica,
+function buildTmpfsMounts(
+  { template, volumes, mounts }: ContainerOptions,
   memoryMb: number,
 ): Record<string, string> {
   const resolved = (paths: readonly string[]) => paths.map((path) => posix.resolve("/", path));
@@ -115,12 +115,12 @@ function inMemory(
   const folders = ["/tmp", ...resolved([...template.writable, ...volumes]), ...executable];
   const onDisk = resolved(mounts.map(({ path }) => path));
   const mounted = [socketMount, ...onDisk];
-  const meant = [...mounted, ...resolved(template.writable), ...executable];
-  for (const path of resolved(volumes).filter((each) => !meant.includes(each))) {
-    const around = onDisk.find((each) => path.startsWith(`${each}/`));
-    if (around === undefined) continue;
+  const declared = [...mounted, ...resolved(template.writable), ...executable];
+  for (const path of resolved(volumes).filter((each) => !declared.includes(each))) {
+    const parentMount = onDisk.find((each) => path.startsWith(`${each}/`));
+    if (parentMount === undefined) continue;
     throw new Error(
-      `its image declares ${path} as a volume, so data there would be in memory, not on the volume at ${around}: expected a volume at ${path}, or that folder in writable`,
+      `its image declares ${path} as a volume, so data there would be in memory, not on the volume at ${parentMount}: expected a volume at ${path}, or that folder in writable`,
     );
   }
   const options = `rw,nosuid,nodev,mode=1777,size=${memoryMb}m`;

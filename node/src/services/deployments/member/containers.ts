@@ -3,11 +3,11 @@ import { stat } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Template } from "../spec.ts";
 import type { Replica } from "../tables.ts";
-import { urlFor } from "../urls.ts";
-import { containerFor, type Mount, templateHash } from "./containerConfig.ts";
-import { type Engine, EngineError, unframed } from "./engine.ts";
+import { publishedUrl } from "../urls.ts";
+import { buildContainerConfig, type Mount, templateHash } from "./containerConfig.ts";
+import { decodeOutput, type Engine, EngineError } from "./engine.ts";
 import type { Machine } from "./machine.ts";
-import { type Networks, unless } from "./networks.ts";
+import { ignoreStatus, type Networks } from "./networks.ts";
 
 /** The environment of a member's workloads. */
 export type WorkloadHost = {
@@ -34,9 +34,12 @@ export type Container = {
 };
 type Binding = { readonly HostIp: string; readonly HostPort: string };
 
-/** The replica's place among this member's: `NAME/ID`. */
-const placeLabel = "dstack-cluster.replica";
-/** Label on containers that must not run on alone: how long they may, in milliseconds. */
+/** Label with the replica's key: `NAME/ID`. */
+const replicaKeyLabel = "dstack-cluster.replica";
+/**
+ * Label on containers that must stop when their member is disconnected: how long they may keep running, in
+ * milliseconds.
+ */
 export const aloneLabel = "dstack-cluster.alone-ms-max";
 /** Label with the `templateHash` of its template. */
 const templateLabel = "dstack-cluster.template";
@@ -48,15 +51,15 @@ export const outsideCompose = {
 };
 /** Part of a container's name, to tell apart members that share an engine. */
 const nodeDigits = 6;
-const againMs = 1_000;
-const notThere = unless(404, 409);
+const retryMs = 1_000;
+const ignoreMissing = ignoreStatus(404, 409);
 
 const labelledWith = (...labels: readonly string[]) => ({
   all: "1",
   filters: JSON.stringify({ label: labels }),
 });
 
-export type Listed = {
+export type ContainerSummary = {
   readonly id: string;
   /** The image's id, which is a hash of its content. */
   readonly image: string;
@@ -74,8 +77,8 @@ export type Listed = {
  */
 export async function listContainers(
   { engine, label }: Pick<WorkloadHost, "engine" | "label">,
-  only = placeLabel,
-): Promise<ReadonlyMap<string, Listed>> {
+  only = replicaKeyLabel,
+): Promise<ReadonlyMap<string, ContainerSummary>> {
   type ListedContainer = {
     readonly Id: string;
     readonly ImageID: string;
@@ -91,7 +94,7 @@ export async function listContainers(
       const template = Labels[templateLabel] ?? "";
       const isRunning = State === "running";
       const container = { id: Id, image: ImageID, template, isRunning, aloneMsMax };
-      return [Labels[placeLabel] ?? "", container];
+      return [Labels[replicaKeyLabel] ?? "", container];
     }),
   );
 }
@@ -99,9 +102,11 @@ export async function listContainers(
 /** null if there is none. */
 export async function findContainer(
   workloadHost: WorkloadHost,
-  place: string,
+  replicaKey: string,
 ): Promise<Container | null> {
-  const listed = (await listContainers(workloadHost, `${placeLabel}=${place}`)).get(place);
+  const listed = (await listContainers(workloadHost, `${replicaKeyLabel}=${replicaKey}`)).get(
+    replicaKey,
+  );
   return listed === undefined ? null : await inspectContainer(workloadHost, listed.id);
 }
 
@@ -121,7 +126,7 @@ export async function inspectContainer(
       readonly Config: { readonly Labels: Readonly<Record<string, string>> };
       readonly NetworkSettings: { readonly Ports: Container["ports"] };
     }>("GET", `/containers/${id}/json`)
-    .catch(notThere);
+    .catch(ignoreMissing);
   if (inspected === null) return null;
   const { Status, Running, ExitCode, OOMKilled, Error: error } = inspected.State;
   const why = OOMKilled ? "it took more memory than it asked for" : error;
@@ -136,11 +141,11 @@ export async function inspectContainer(
  * same path, but another inode, and the container still sees the old one.
  */
 export const seesFolder = async ({ folder }: Container, path: string): Promise<boolean> =>
-  folder === null || folder === (await inodeOf(path));
+  folder === null || folder === (await readInode(path));
 
-const inodeOf = async (path: string) => String((await stat(path)).ino);
+const readInode = async (path: string) => String((await stat(path)).ino);
 
-export type Making = {
+export type CreateContainerOptions = {
   readonly place: string;
   readonly aloneMsMax: number | null;
   readonly template: Template;
@@ -153,29 +158,32 @@ export type Making = {
 };
 
 /** @returns the container's id */
-export async function makeContainer(workloadHost: WorkloadHost, making: Making): Promise<string> {
+export async function createContainer(
+  workloadHost: WorkloadHost,
+  options: CreateContainerOptions,
+): Promise<string> {
   const { machine, networks, label } = workloadHost;
-  const { place, aloneMsMax, template, folder } = making;
+  const { place: replicaKey, aloneMsMax, template, folder } = options;
   const [owner = "", node = ""] = label.split("=");
-  const body = containerFor({
-    ...making,
+  const body = buildContainerConfig({
+    ...options,
     labels: {
       ...outsideCompose,
       [owner]: node,
-      [placeLabel]: place,
+      [replicaKeyLabel]: replicaKey,
       [templateLabel]: templateHash(template),
-      [folderLabel]: await inodeOf(folder),
+      [folderLabel]: await readInode(folder),
       ...(aloneMsMax === null ? {} : { [aloneLabel]: String(aloneMsMax) }),
     },
-    socketFolder: machine.seen(folder),
+    socketFolder: machine.toEnginePath(folder),
     network:
       template.ports.length === 0 && !template.egress && !template.uses?.length
         ? null
         : await networks.forWorkload(template),
     publishedAt: machine.publishedAt,
   });
-  return createNamed(workloadHost, place.replace("/", "-"), body).catch(
-    template.sealedEnv === null ? rethrow : withoutItsWords,
+  return createNamed(workloadHost, replicaKey.replace("/", "-"), body).catch(
+    template.sealedEnv === null ? rethrow : rethrowRedacted,
   );
 }
 
@@ -188,7 +196,7 @@ export async function createNamed(
   const create = (query: Readonly<Record<string, string>>) =>
     engine.json<{ Id: string }>("POST", "/containers/create", { query, body });
   const name = `${prefix}-${label.split("=")[1]?.slice(0, nodeDigits)}`;
-  const { Id } = (await create({ name }).catch(unless(409))) ?? (await create({}));
+  const { Id } = (await create({ name }).catch(ignoreStatus(409))) ?? (await create({}));
   return Id;
 }
 
@@ -197,21 +205,24 @@ function rethrow(error: unknown): never {
 }
 
 /** Engines quote invalid values in their errors, and anybody can read the reasons. */
-function withoutItsWords(error: unknown): never {
+function rethrowRedacted(error: unknown): never {
   if (!(error instanceof EngineError) || error.status === 0) throw error;
   const why = `its engine refused to make a container, with status ${error.status}`;
-  throw new EngineError(error.status, `${why}: its words are left out, for they may quote secrets`);
+  throw new EngineError(
+    error.status,
+    `${why}: its message is omitted, because it may quote secrets`,
+  );
 }
 
 export async function startContainer({ engine }: WorkloadHost, id: string): Promise<void> {
   await engine.bytes("POST", `/containers/${id}/start`);
 }
 
-/** Resolves once it no longer runs, or the engine is away. */
-export async function endOf({ engine }: WorkloadHost, id: string): Promise<void> {
+/** Resolves once it no longer runs, or the engine is unreachable. */
+export async function waitForExit({ engine }: WorkloadHost, id: string): Promise<void> {
   await engine
     .bytes("POST", `/containers/${id}/wait`, { silenceMsMax: 0 })
-    .catch(() => pause(againMs));
+    .catch(() => pause(retryMs));
 }
 
 /** @param seconds time for it to end by itself */
@@ -222,7 +233,7 @@ export async function stopContainer(
 ) {
   const query = { t: String(seconds) };
   const options = { query, silenceMsMax: (seconds + 10) * 1_000 };
-  await engine.bytes("POST", `/containers/${id}/stop`, options).catch(notThere);
+  await engine.bytes("POST", `/containers/${id}/stop`, options).catch(ignoreMissing);
 }
 
 /** @param seconds time for it to end by itself; 0 to end it at once */
@@ -234,29 +245,36 @@ export async function removeContainer(
   if (seconds > 0) await stopContainer({ engine }, id, seconds);
   await engine
     .bytes("DELETE", `/containers/${id}`, { query: { force: "1", v: "1" } })
-    .catch(notThere);
+    .catch(ignoreMissing);
   await networks.removeUnused();
 }
 
 /** The last lines of its output. @param tail how many lines */
-export async function logsOf({ engine }: WorkloadHost, id: string, tail: number): Promise<string> {
+export async function fetchLogs(
+  { engine }: WorkloadHost,
+  id: string,
+  tail: number,
+): Promise<string> {
   const query = { stdout: "1", stderr: "1", tail: String(tail) };
-  return unframed(await engine.bytes("GET", `/containers/${id}/logs`, { query }));
+  return decodeOutput(await engine.bytes("GET", `/containers/${id}/logs`, { query }));
 }
 
 /** The URLs for clients, by the container's own ports. */
-export function urlsOf({ machine, endpoint }: WorkloadHost, { ports }: Container): Replica["urls"] {
+export function listContainerUrls(
+  { machine, endpoint }: WorkloadHost,
+  { ports }: Container,
+): Replica["urls"] {
   return Object.entries(ports).flatMap(([name, bindings]) => {
     const own = bindings?.find(({ HostIp }) => HostIp === machine.publishedAt[0]);
     if (own === undefined) return [];
-    return [{ port: Number.parseInt(name, 10), url: urlFor(endpoint, Number(own.HostPort)) }];
+    return [{ port: Number.parseInt(name, 10), url: publishedUrl(endpoint, Number(own.HostPort)) }];
   });
 }
 
 /** The address at which this node reaches one of its ports. @throws Error if the port is not published */
-export function addressIn({ machine }: WorkloadHost, { ports }: Container, port: number) {
+export function findPortAddress({ machine }: WorkloadHost, { ports }: Container, port: number) {
   const { at, host } = machine.reached;
   const binding = ports[`${port}/tcp`]?.find(({ HostIp }) => HostIp === machine.publishedAt[at]);
-  if (binding === undefined) throw new Error(`port ${port} is none of its ports`);
+  if (binding === undefined) throw new Error(`port ${port} is not one of its ports`);
   return { host, port: Number(binding.HostPort) };
 }

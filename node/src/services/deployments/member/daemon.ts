@@ -6,19 +6,19 @@
  * its guard does.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../../../errors.ts";
+import { getErrorMessage } from "../../../errors.ts";
 import type { At } from "../../../framework/service.ts";
 import { capacityKey, sealCapacity } from "../sealedRoom.ts";
 import { lostMs } from "../silence.ts";
 import {
-  type books,
   type Deployment,
+  type deploymentTables,
+  findReplicaVersion,
+  type Heartbeat,
+  type HeartbeatReport,
   type Member,
   type Replica,
-  type Sign,
-  type SignReport,
   type Volume,
-  versionOf,
 } from "../tables.ts";
 import { type Boot, createBoot } from "./boot.ts";
 import { listContainers, removeContainer, type WorkloadHost } from "./containers.ts";
@@ -27,19 +27,19 @@ import { nowMs } from "./guard.ts";
 import { resolveImage } from "./image.ts";
 import { createLastHeard } from "./lastHeard.ts";
 import { oneAtATime } from "./oneAtATime.ts";
-import { envOf, loginOf } from "./openSecrets.ts";
+import { buildRegistryAuth, decryptEnv } from "./openSecrets.ts";
 import { pendingReports, pendingWithoutEngine } from "./pendingReports.ts";
-import { type Keeper, keepReplica, shortened } from "./replica.ts";
-import { createGuarded } from "./startGuard.ts";
+import { type ReplicaSupervisor, superviseReplica, truncateReason } from "./replica.ts";
+import { createGuardClient } from "./startGuard.ts";
 import { deleteVolume } from "./volumes.ts";
 
-type MemberContext = At<typeof books>;
+type MemberContext = At<typeof deploymentTables>;
 
-const lookMs = { busy: 250, idle: 1_000 } as const;
-/** Interval between signs of life while there is anything to run. */
-const beatMs = 3_000;
-/** Interval for what has failed, or is expensive. */
-const againMs = 10_000;
+const pollIntervalMs = { busy: 250, idle: 1_000 } as const;
+/** Interval between heartbeats while there is anything to run. */
+const heartbeatIntervalMs = 3_000;
+/** Interval for retries and for expensive checks. */
+const retryMs = 10_000;
 
 export type OwnMachine = {
   /** The socket of the container engine, such as /var/run/docker.sock; null if this member runs nothing. */
@@ -49,98 +49,110 @@ export type OwnMachine = {
   /** The memory that it lends; null for most of the machine's. */
   readonly memoryMb: number | null;
 };
-type Stands = { readonly workloadHost: WorkloadHost } & Pick<Sign, "capacity" | "sealed">;
+type EngineState = { readonly workloadHost: WorkloadHost } & Pick<Heartbeat, "capacity" | "sealed">;
 
 export async function runWorkloads(
   at: MemberContext,
   machine: OwnMachine,
-  report: SignReport,
+  report: HeartbeatReport,
 ): Promise<never> {
-  const keepers = new Map<string, Keeper>();
+  const supervisors = new Map<string, ReplicaSupervisor>();
   const boot = createBoot();
-  const voice = createVoice(at, report, boot);
+  const heartbeats = createHeartbeatSender(at, report, boot);
   const silence = createLastHeard();
-  const engine = findEngine(at, machine);
-  const images = createResolver(at);
-  const deleter = createDeleter(at);
-  const tidying = oneAtATime(at, "containers without a deployment are left", againMs);
-  const guarded = createGuarded({
+  const engine = createEngineMonitor(at, machine);
+  const images = createImageResolver(at);
+  const deleter = createVolumeDeleter(at);
+  const runOrphanCleanup = oneAtATime(at, "removing orphaned containers failed", retryMs);
+  const guard = createGuardClient({
     socket: machine.socket ?? "",
     folder: at.folder,
-    heardAtMs: voice.heardAtMs,
+    heardAtMs: heartbeats.heardAtMs,
   });
-  const telling = oneAtATime(at, "nobody would stop what must not run on alone", lookMs.idle);
+  const runGuardUpdate = oneAtATime(
+    at,
+    "the guard is not running, so nothing would stop unique replicas if this node hangs",
+    pollIntervalMs.idle,
+  );
   for (;;) {
-    const seen = lookAt(at);
-    const { own, others, deployments, self, isBusy } = seen;
-    const aloneMs = nowMs() - voice.heardAtMs();
-    const isCurrent = voice.isHeardIn(self);
-    boot.look(self);
+    const view = readView(at);
+    const { own, others, deployments, self, isBusy } = view;
+    const disconnectedMs = nowMs() - heartbeats.heardAtMs();
+    const isCurrent = heartbeats.isHeardIn(self);
+    boot.observe(self);
     // If this member was cut off itself, it could not hear the others either.
-    if (isBusy && aloneMs < lostMs) silence.look(others);
-    else silence.beginAnew();
-    const { stands, reason } = engine();
-    if (stands !== null) {
-      const { workloadHost } = stands;
+    if (isBusy && disconnectedMs < lostMs) silence.observe(others);
+    else silence.reset();
+    const { engineState, reason } = engine();
+    if (engineState !== null) {
+      const { workloadHost } = engineState;
       const keeping = {
         workloadHost,
         at,
         addresses: at.addresses,
         folder: at.folder,
-        guarded,
+        guarded: guard,
         boot,
-        lookAt: (place: string) => at.read(({ replicas }) => replicas.get(place)),
+        lookAt: (replicaKey: string) => at.read(({ replicas }) => replicas.get(replicaKey)),
         volumesOf: ({ deployment, volumes = [] }: Replica) =>
           at.read((c) => volumes.flatMap((id) => c.volumes.get(`${deployment}/${id}`) ?? [])),
-        envOf: (deployment: Deployment) => envOf(at, deployment),
+        envOf: (deployment: Deployment) => decryptEnv(at, deployment),
         // Reads the present version, because a wrong login gets replaced while the replica keeps trying.
         loginOf: (deployment: Deployment) =>
-          loginOf(
+          buildRegistryAuth(
             at,
-            at.read((c) => versionOf(c, { ...deployment, deployment: deployment.name })) ??
+            at.read((c) => findReplicaVersion(c, { ...deployment, deployment: deployment.name })) ??
               deployment,
           ),
       };
       if ([...own.values()].some(({ stopAfterDisconnectMs }) => stopAfterDisconnectMs !== null)) {
-        telling(() => guarded.tell(workloadHost));
+        runGuardUpdate(() => guard.update(workloadHost));
       }
       const members = at.members();
       const hasLeft = members.length > 0 && !members.includes(at.member);
-      tend(keepers, { own, isCurrent, aloneMs, hasLeft }, (replica) => {
-        const version = at.read((c) => versionOf(c, replica));
-        return keepReplica(
+      syncSupervisors(supervisors, { own, isCurrent, disconnectedMs, hasLeft }, (replica) => {
+        const version = at.read((c) => findReplicaVersion(c, replica));
+        return superviseReplica(
           keeping,
           replica,
           version ?? deployments.get(replica.deployment) ?? null,
         );
       });
-      if (isCurrent) tidying(() => removeOrphans(workloadHost, (place) => keepers.has(place)));
-      images.look(workloadHost, deployments);
-      deleter.look(workloadHost, seen.unwanted);
+      if (isCurrent)
+        runOrphanCleanup(() =>
+          removeOrphans(workloadHost, (replicaKey) => supervisors.has(replicaKey)),
+        );
+      images.update(workloadHost, deployments);
+      deleter.update(workloadHost, view.unwanted);
     }
-    voice.say(
+    heartbeats.say(
       {
-        capacity: stands?.capacity ?? null,
-        sealed: stands?.sealed ?? null,
+        capacity: engineState?.capacity ?? null,
+        sealed: engineState?.sealed ?? null,
         reason,
-        images: images.found(seen),
-        deletedVolumes: deleter.done(seen.unwanted),
-        silent: silence.toSay(others),
+        images: images.found(view),
+        deletedVolumes: deleter.done(view.unwanted),
+        silent: silence.listReportable(others),
         ...(machine.socket === null
           ? pendingWithoutEngine(own, reason)
-          : pendingReports(keepers, own, boot)),
+          : pendingReports(supervisors, own, boot)),
       },
-      seen,
+      view,
     );
-    await pause(isBusy ? lookMs.busy : lookMs.idle, undefined, { signal: at.signal });
+    await pause(isBusy ? pollIntervalMs.busy : pollIntervalMs.idle, undefined, {
+      signal: at.signal,
+    });
   }
 }
 
-/** Sends the signs of life, and keeps track of what the cluster has received. */
-function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
-  const saying = oneAtATime(at, "the cluster does not hear how this member's containers are");
+/** Sends heartbeats, and tracks which one the cluster has received. */
+function createHeartbeatSender(at: MemberContext, report: HeartbeatReport, boot: Boot) {
+  const runSend = oneAtATime(at, "reporting this member's containers to the cluster failed");
   let [sentNth, sentMs] = [0, Number.NEGATIVE_INFINITY];
-  /** The last sign of life that the cluster has, and when it was sent. From then on this member may be cut off. */
+  /**
+   * The last heartbeat that the cluster accepted, and when it was sent. The member may have been disconnected since
+   * then.
+   */
   let lastAccepted = { nth: 0, atMs: Number.NEGATIVE_INFINITY };
   return {
     heardAtMs: () => lastAccepted.atMs,
@@ -149,7 +161,7 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
       const [beatBoot, nth] = self?.beat.split("/") ?? [];
       return lastAccepted.nth > 0 && beatBoot === boot.id && Number(nth) >= lastAccepted.nth;
     },
-    say(sign: Omit<Sign, "beat">, { self, isBusy }: Pick<View, "self" | "isBusy">): void {
+    say(heartbeat: Omit<Heartbeat, "beat">, { self, isBusy }: Pick<View, "self" | "isBusy">): void {
       const {
         replicas,
         images,
@@ -159,21 +171,25 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
         capacity,
         sealed,
         reason,
-      } = sign;
+      } = heartbeat;
       // A cluster that runs no workloads should write nothing to the log for them.
       if (capacity === null && sealed === null && self === undefined && !isBusy) return;
-      const isNews =
+      const hasChanges =
         [replicas, images, silent, gone, deletedVolumes].some(
           (each) => Object.keys(each).length > 0,
         ) ||
         self?.capacity?.memoryMb !== capacity?.memoryMb ||
         self?.sealed?.memoryMb !== sealed?.memoryMb ||
         self?.reason !== reason;
-      if (!isNews && !(isBusy && nowMs() - sentMs >= beatMs)) return;
-      saying(async () => {
+      if (!hasChanges && !(isBusy && nowMs() - sentMs >= heartbeatIntervalMs)) return;
+      runSend(async () => {
         const sent = { nth: sentNth + 1, atMs: nowMs() };
         [sentNth, sentMs] = [sent.nth, sent.atMs];
-        await at.report(report, { ...sign, endpoint: at.endpoint, beat: `${boot.id}/${sent.nth}` });
+        await at.report(report, {
+          ...heartbeat,
+          endpoint: at.endpoint,
+          beat: `${boot.id}/${sent.nth}`,
+        });
         lastAccepted = sent;
       });
     },
@@ -181,13 +197,16 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
 }
 
 /** Connects to the engine, and checks whether it is still there. */
-function findEngine(at: MemberContext, { socket, isSealed, memoryMb }: OwnMachine) {
-  const asking = oneAtATime(at, "this member's container engine is away", againMs);
-  const note = at.dependsOn("container engine", "this member starts and stops no containers");
+function createEngineMonitor(at: MemberContext, { socket, isSealed, memoryMb }: OwnMachine) {
+  const runEngineCheck = oneAtATime(at, "this member's container engine is unreachable", retryMs);
+  const reportProblem = at.dependsOn(
+    "container engine",
+    "this member starts and stops no containers",
+  );
   /** The capacity as first found: sealing it again would look like a change each time. */
-  let known: Stands | null = null;
-  let found: { readonly stands: Stands | null; readonly reason: string | null } = {
-    stands: null,
+  let known: EngineState | null = null;
+  let found: { readonly engineState: EngineState | null; readonly reason: string | null } = {
+    engineState: null,
     reason:
       socket === null
         ? "it has no container engine (DOCKER_SOCKET)"
@@ -195,7 +214,7 @@ function findEngine(at: MemberContext, { socket, isSealed, memoryMb }: OwnMachin
   };
   return () => {
     if (socket !== null) {
-      asking(async () => {
+      runEngineCheck(async () => {
         try {
           const { workloadHost, capacity } = await findWorkloadHost(socket, at, memoryMb);
           known ??= isSealed
@@ -205,12 +224,12 @@ function findEngine(at: MemberContext, { socket, isSealed, memoryMb }: OwnMachin
                 sealed: sealCapacity(await at.secret(capacityKey), capacity),
               }
             : { workloadHost, capacity, sealed: null };
-          found = { stands: known, reason: null };
-          note(null);
+          found = { engineState: known, reason: null };
+          reportProblem(null);
         } catch (error) {
-          const stands = known && { ...known, capacity: null, sealed: null };
-          found = { stands, reason: shortened(reasonOf(error)) };
-          note(found.reason);
+          const engineState = known && { ...known, capacity: null, sealed: null };
+          found = { engineState, reason: truncateReason(getErrorMessage(error)) };
+          reportProblem(found.reason);
           throw error;
         }
       });
@@ -219,41 +238,41 @@ function findEngine(at: MemberContext, { socket, isSealed, memoryMb }: OwnMachin
   };
 }
 
-/** Resolves tags to images: new ones at once, the others again and again. */
-export function createResolver(at: MemberContext) {
-  const resolving = oneAtATime(at, "images are not looked for");
-  let [images, askedMs]: [Sign["images"], number] = [{}, Number.NEGATIVE_INFINITY];
+/** Resolves tags to images: new ones at once, the others periodically. */
+export function createImageResolver(at: MemberContext) {
+  const resolving = oneAtATime(at, "resolving image tags failed");
+  let [images, lastResolvedMs]: [Heartbeat["images"], number] = [{}, Number.NEGATIVE_INFINITY];
   let handled: ReadonlySet<number> = new Set();
   type Deployments = View["deployments"];
   return {
-    look(workloadHost: WorkloadHost, deployments: Deployments): void {
+    update(workloadHost: WorkloadHost, deployments: Deployments): void {
       const unknown = [...deployments.values()].filter(({ image }) => image === null);
       const isNew = unknown.some(({ generation }) => !handled.has(generation));
-      if (!isNew && (unknown.length === 0 || nowMs() - askedMs < againMs)) return;
+      if (!isNew && (unknown.length === 0 || nowMs() - lastResolvedMs < retryMs)) return;
       resolving(async () => {
-        [askedMs, handled] = [nowMs(), new Set(unknown.map(({ generation }) => generation))];
+        [lastResolvedMs, handled] = [nowMs(), new Set(unknown.map(({ generation }) => generation))];
         images = await resolveAll(at, workloadHost, unknown);
       });
     },
     /** The results that the cluster does not have yet. */
-    found: ({ deployments, waiting }: Pick<View, "deployments" | "waiting">): Sign["images"] =>
+    found: ({ deployments, waiting }: Pick<View, "deployments" | "waiting">): Heartbeat["images"] =>
       Object.fromEntries(
         Object.entries(images).filter(([name, { generation, image, reason }]) => {
           const deployment = deployments.get(name);
-          const isNews = image !== null || waiting.get(name) !== reason;
-          return deployment?.generation === generation && deployment.image === null && isNews;
+          const hasChanges = image !== null || waiting.get(name) !== reason;
+          return deployment?.generation === generation && deployment.image === null && hasChanges;
         }),
       ),
   };
 }
 
 /** Deletes the volumes that their owners have removed. */
-function createDeleter(at: MemberContext) {
-  const deleting = oneAtATime(at, "removed volumes are not deleted", lookMs.idle);
+function createVolumeDeleter(at: MemberContext) {
+  const deleting = oneAtATime(at, "removed volumes are not deleted", pollIntervalMs.idle);
   let deleted: readonly string[] = [];
   type Unwanted = ReadonlyMap<string, Volume>;
   return {
-    look(workloadHost: WorkloadHost, unwanted: Unwanted): void {
+    update(workloadHost: WorkloadHost, unwanted: Unwanted): void {
       if (unwanted.size === 0) return;
       deleting(async () => {
         const gone: string[] = [];
@@ -268,9 +287,9 @@ function createDeleter(at: MemberContext) {
   };
 }
 
-type View = ReturnType<typeof lookAt>;
+type View = ReturnType<typeof readView>;
 
-function lookAt(at: MemberContext) {
+function readView(at: MemberContext) {
   return at.read(({ deployments, waiting, replicas, members, volumes }) => {
     const all = [...members.entries()].map(([, member]) => member);
     return {
@@ -287,42 +306,43 @@ function lookAt(at: MemberContext) {
   });
 }
 
-type Wanted = {
+type DesiredState = {
   /** Keyed by `NAME/ID`. */
   readonly own: ReadonlyMap<string, Replica>;
   readonly isCurrent: boolean;
-  readonly aloneMs: number;
+  readonly disconnectedMs: number;
   /** The contract has removed this member, and others run its replicas. */
   readonly hasLeft: boolean;
 };
 
-/** Starts and stops keepers as the cluster wants it. */
-function tend(
-  keepers: Map<string, Keeper>,
-  { own, isCurrent, aloneMs, hasLeft }: Wanted,
-  keep: (replica: Replica) => Keeper,
+/** Starts and stops supervisors to match the desired state. */
+function syncSupervisors(
+  supervisors: Map<string, ReplicaSupervisor>,
+  { own, isCurrent, disconnectedMs, hasLeft }: DesiredState,
+  supervise: (replica: Replica) => ReplicaSupervisor,
 ): void {
-  for (const [place, keeper] of keepers) {
-    const replica = own.get(place);
-    if (isCurrent && replica === undefined && keeper.isGone()) keepers.delete(place);
+  for (const [replicaKey, supervisor] of supervisors) {
+    const replica = own.get(replicaKey);
+    if (isCurrent && replica === undefined && supervisor.isGone()) supervisors.delete(replicaKey);
     // Others were started in place of a lost replica.
-    const isHurried = replica === undefined || replica.state === "lost";
-    if (isCurrent && replica?.wanted !== true) keeper.stop(isHurried);
+    const isUrgent = replica === undefined || replica.state === "lost";
+    if (isCurrent && replica?.wanted !== true) supervisor.stop(isUrgent);
   }
-  for (const [place, replica] of own) {
+  for (const [replicaKey, replica] of own) {
     const mayRunMs = replica.stopAfterDisconnectMs ?? Number.POSITIVE_INFINITY;
-    if (hasLeft || aloneMs >= mayRunMs) keepers.get(place)?.stop(true);
-    else if (isCurrent && !keepers.has(place)) keepers.set(place, keep(replica));
+    if (hasLeft || disconnectedMs >= mayRunMs) supervisors.get(replicaKey)?.stop(true);
+    else if (isCurrent && !supervisors.has(replicaKey))
+      supervisors.set(replicaKey, supervise(replica));
   }
 }
 
 /** Removes containers with this member's label that an earlier process left, and that the cluster no longer lists. */
 async function removeOrphans(
   workloadHost: WorkloadHost,
-  isKnown: (place: string) => boolean,
+  isKnown: (replicaKey: string) => boolean,
 ): Promise<void> {
-  for (const [place, { id }] of await listContainers(workloadHost)) {
-    if (!isKnown(place)) await removeContainer(workloadHost, id, 0);
+  for (const [replicaKey, { id }] of await listContainers(workloadHost)) {
+    if (!isKnown(replicaKey)) await removeContainer(workloadHost, id, 0);
   }
 }
 
@@ -330,15 +350,18 @@ async function resolveAll(
   at: MemberContext,
   { engine }: WorkloadHost,
   all: readonly Deployment[],
-): Promise<Sign["images"]> {
+): Promise<Heartbeat["images"]> {
   const found = all.map(async (deployment) => {
     const { name, generation, spec } = deployment;
-    const resolving = loginOf(at, deployment).then((login) =>
+    const resolving = buildRegistryAuth(at, deployment).then((login) =>
       resolveImage(engine, spec.image, login),
     );
     const resolved = await resolving.then(
       (image) => ({ image, reason: null }),
-      (error) => ({ image: null, reason: shortened(`${spec.image}: ${reasonOf(error)}`) }),
+      (error) => ({
+        image: null,
+        reason: truncateReason(`${spec.image}: ${getErrorMessage(error)}`),
+      }),
     );
     return [name, { generation, ...resolved }] as const;
   });

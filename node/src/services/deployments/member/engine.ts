@@ -29,16 +29,16 @@ type RequestOptions = {
 };
 
 export type Engine = {
-  /** Returns the answer as JSON. @throws EngineError with the engine's own message */
-  json<Answer>(method: string, path: string, options?: RequestOptions): Promise<Answer>;
-  /** Returns the answer as bytes. @param bytesMax the rest is dropped */
+  /** Returns the response as JSON. @throws EngineError with the engine's own message */
+  json<Body>(method: string, path: string, options?: RequestOptions): Promise<Body>;
+  /** Returns the response as bytes. @param bytesMax the rest is dropped */
   bytes(method: string, path: string, options?: RequestOptions, bytesMax?: number): Promise<Buffer>;
 };
 
-const answerBytesMax = 16 * 2 ** 20;
+const responseBytesMax = 16 * 2 ** 20;
 
 /** @param socket its path, such as /var/run/docker.sock @param silenceMsMax the default for all calls */
-export function engineAt(socket: string, silenceMsMax = 30_000): Engine {
+export function createEngineClient(socket: string, silenceMsMax = 30_000): Engine {
   async function bytes(
     method: string,
     path: string,
@@ -49,9 +49,9 @@ export function engineAt(socket: string, silenceMsMax = 30_000): Engine {
       signal,
       silenceMsMax: silenceMs = silenceMsMax,
     }: RequestOptions = {},
-    bytesMax = answerBytesMax,
+    bytesMax = responseBytesMax,
   ): Promise<Buffer> {
-    const { status, answer } = await new Promise<{ status: number; answer: Buffer }>(
+    const { status, answer: responseBody } = await new Promise<{ status: number; answer: Buffer }>(
       (resolve, reject) => {
         const outgoing = request(
           {
@@ -74,8 +74,8 @@ export function engineAt(socket: string, silenceMsMax = 30_000): Engine {
               size += chunk.length;
             });
             response.on("end", () => {
-              const answer = Buffer.concat(chunks).subarray(0, bytesMax);
-              resolve({ status: response.statusCode ?? 0, answer });
+              const responseBody = Buffer.concat(chunks).subarray(0, bytesMax);
+              resolve({ status: response.statusCode ?? 0, answer: responseBody });
             });
             response.on("error", reject);
           },
@@ -89,19 +89,22 @@ export function engineAt(socket: string, silenceMsMax = 30_000): Engine {
     ).catch((error: Error) => {
       throw new EngineError(0, `the engine at ${socket}: ${error.message}`, { cause: error });
     });
-    if (status >= 400) throw new EngineError(status, messageIn(answer));
-    return answer;
+    if (status >= 400) throw new EngineError(status, parseErrorMessage(responseBody));
+    return responseBody;
   }
   return {
     bytes,
     async json(method, path, options) {
-      const answer = await bytes(method, path, options, answerBytesMax + 1);
-      if (answer.length > answerBytesMax) {
-        const most = `more than ${answerBytesMax} bytes`;
-        throw new EngineError(0, `the engine at ${socket} answered ${method} ${path} with ${most}`);
+      const responseBody = await bytes(method, path, options, responseBytesMax + 1);
+      if (responseBody.length > responseBytesMax) {
+        const tooLarge = `more than ${responseBytesMax} bytes`;
+        throw new EngineError(
+          0,
+          `the engine at ${socket} answered ${method} ${path} with ${tooLarge}`,
+        );
       }
       try {
-        return answer.length === 0 ? null : JSON.parse(answer.toString("utf8"));
+        return responseBody.length === 0 ? null : JSON.parse(responseBody.toString("utf8"));
       } catch (error) {
         const message = `the engine at ${socket} answered ${method} ${path} with no JSON`;
         throw new EngineError(0, message, { cause: error });
@@ -110,8 +113,8 @@ export function engineAt(socket: string, silenceMsMax = 30_000): Engine {
   };
 }
 
-function messageIn(answer: Buffer): string {
-  const text = answer.toString("utf8");
+function parseErrorMessage(responseBody: Buffer): string {
+  const text = responseBody.toString("utf8");
   try {
     return String((JSON.parse(text) as { readonly message: unknown }).message);
   } catch {
@@ -124,12 +127,12 @@ function messageIn(answer: Buffer): string {
  *
  * @param framed each frame has a head of 8 bytes: the stream, three zeros, the length
  */
-export function unframed(framed: Buffer): string {
-  return Buffer.concat(framesOf(framed)).toString("utf8");
+export function decodeOutput(framed: Buffer): string {
+  return Buffer.concat(splitFrames(framed)).toString("utf8");
 }
 
 /** The frames' contents. In a log, each is one line, or one part of a long line. */
-export function framesOf(framed: Buffer): readonly Buffer[] {
+export function splitFrames(framed: Buffer): readonly Buffer[] {
   const texts: Buffer[] = [];
   for (let at = 0; at + 8 <= framed.length; ) {
     const end = at + 8 + framed.readUInt32BE(at + 4);

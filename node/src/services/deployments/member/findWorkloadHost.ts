@@ -3,14 +3,14 @@ import { createHash } from "node:crypto";
 import { z } from "../../../framework/service.ts";
 import type { Capacity } from "../tables.ts";
 import type { WorkloadHost } from "./containers.ts";
-import { type Engine, EngineError, engineAt } from "./engine.ts";
-import { machineOf } from "./machine.ts";
-import { networksOf } from "./networks.ts";
+import { createEngineClient, type Engine, EngineError } from "./engine.ts";
+import { inspectMachine } from "./machine.ts";
+import { createNetworks } from "./networks.ts";
 
 /** The share of the machine's memory for workloads. The rest is for the node and the system. */
-const lentShare = 0.8;
+const workloadMemoryShare = 0.8;
 
-const infoShape = z.object({ NCPU: z.number().positive(), MemTotal: z.number().positive() });
+const infoSchema = z.object({ NCPU: z.number().positive(), MemTotal: z.number().positive() });
 
 type MemberIdentity = {
   readonly endpoint: string;
@@ -27,25 +27,27 @@ export async function findWorkloadHost(
   { endpoint, folder }: MemberIdentity,
   lentMb: number | null = null,
 ): Promise<{ readonly workloadHost: WorkloadHost; readonly capacity: Capacity }> {
-  const engine = engineAt(socket);
-  const info = infoShape.safeParse(await engine.json("GET", "/info"));
-  if (!info.success) throw new EngineError(0, `what is at ${socket} is no container engine`);
+  const engine = createEngineClient(socket);
+  const info = infoSchema.safeParse(await engine.json("GET", "/info"));
+  if (!info.success) throw new EngineError(0, `the server at ${socket} is not a container engine`);
   await refusePodman(engine, socket);
   const { NCPU, MemTotal } = info.data;
-  const machine = await machineOf(engine, endpoint);
+  const machine = await inspectMachine(engine, endpoint);
   // Nodes may share an engine, and local clusters even their wallets and contract. But no two nodes share a folder.
-  const node = createHash("sha256").update(machine.seen(folder)).digest("hex").slice(0, 16);
+  const node = createHash("sha256").update(machine.toEnginePath(folder)).digest("hex").slice(0, 16);
   const label = `dstack-cluster.node=${node}`;
-  const networks = networksOf(engine, node, label);
+  const networks = createNetworks(engine, node, label);
   const totalMb = MemTotal / 2 ** 20;
-  const memoryMb = Math.floor(Math.min(lentMb ?? totalMb * lentShare, totalMb));
+  const memoryMb = Math.floor(Math.min(lentMb ?? totalMb * workloadMemoryShare, totalMb));
   return {
     workloadHost: { engine, machine, networks, label, endpoint },
     capacity: { cpu: NCPU, memoryMb },
   };
 }
 
-/** Podman speaks Docker's API, but passes over the options that keep workloads apart and away from the world. */
+/**
+ * Podman implements Docker's API, but ignores the options that isolate workloads from each other and from the internet.
+ */
 async function refusePodman(engine: Engine, socket: string): Promise<void> {
   type Version = { readonly Components?: readonly { readonly Name: string }[] | null };
   const { Components } = await engine.json<Version>("GET", "/version");

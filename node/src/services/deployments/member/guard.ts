@@ -1,19 +1,18 @@
 /**
- * A process in its own container beside the node. It ends the containers that must not run on alone, whatever happens
+ * A process in its own container beside the node. It stops the containers that must not keep running while their member is disconnected, whatever happens
  * to the node: that may be killed, hang, or wait for the chain while its workloads run.
  *
  * Safety assumes: the engine restarts this container if its process is killed, and ends a container within `endingMs`
- * of `silence.ts`, less the time that this process waits. If somebody stops or kills it by the engine's API, it stays
- * away until its node starts another.
+ * of `silence.ts`, less the time that this process waits. If somebody stops or kills it by the engine's API, it stays down until its node starts another.
  */
 import { rm } from "node:fs/promises";
 import { createServer } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { reasonOf } from "../../../errors.ts";
+import { getErrorMessage } from "../../../errors.ts";
 import { aloneLabel, listContainers, removeContainer, type WorkloadHost } from "./containers.ts";
-import { type Engine, engineAt } from "./engine.ts";
-import { networksOf, unless } from "./networks.ts";
+import { createEngineClient, type Engine } from "./engine.ts";
+import { createNetworks, ignoreStatus } from "./networks.ts";
 
 /** This file, with whatever extension it has where it is installed. */
 export const program = fileURLToPath(import.meta.url);
@@ -21,7 +20,7 @@ export const program = fileURLToPath(import.meta.url);
 export const role = "guard";
 /** Label of the guard's container. Its value is the label of this member's other containers. */
 export const guardLabel = "dstack-cluster.guard";
-const notThere = unless(404, 409);
+const ignoreMissing = ignoreStatus(404, 409);
 /** A socket in its working folder, on which the node says when it was last heard. */
 export const guardSocket = "guard.sock";
 
@@ -30,9 +29,9 @@ export const nowMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
 
 /** Added to the time at which the node itself should have ended them. */
 const graceMs = 5_000;
-const lookMs = 500;
+const pollIntervalMs = 500;
 /** Time for the node to say when it was last heard, because it may know better than the start argument. */
-const beginMs = 2_000;
+const startDelayMs = 2_000;
 /** A guard ends itself if nobody has contacted it for so long, and there is nothing to guard. */
 export const unusedMs = 10_000;
 const engineSilenceMsMax = 5_000;
@@ -40,27 +39,30 @@ const engineSilenceMsMax = 5_000;
 /** @param socket the engine's @param label on this member's containers @param heardAtText by `nowMs` */
 async function guard(socket: string, label: string, heardAtText: string): Promise<void> {
   let heardAtMs = Math.min(Number(heardAtText), nowMs());
-  let askedAtMs = nowMs();
+  let contactedAtMs = nowMs();
   /** Why it may miss containers; null if it sees all of them. */
   let problem: string | null = null;
   const server = createServer((node) => {
     node.on("error", () => node.destroy());
     node.once("data", (data) => {
       heardAtMs = Math.max(heardAtMs, Number(data) || 0);
-      askedAtMs = nowMs();
+      contactedAtMs = nowMs();
       node.end(problem ?? role);
     });
   });
   // An earlier guard may have left the socket, or hang.
   await rm(guardSocket, { force: true });
   server.listen(guardSocket);
-  const engine = engineAt(socket, engineSilenceMsMax);
-  const workloadHost = { engine, networks: networksOf(engine, "", label), label };
-  for (let waitMs = beginMs; ; waitMs = lookMs) {
+  const engine = createEngineClient(socket, engineSilenceMsMax);
+  const workloadHost = { engine, networks: createNetworks(engine, "", label), label };
+  for (let waitMs = startDelayMs; ; waitMs = pollIntervalMs) {
     await pause(waitMs);
-    const left = await endThoseAlone(workloadHost, nowMs() - heardAtMs - graceMs).catch(reasonOf);
+    const left = await removeDisconnectedContainers(
+      workloadHost,
+      nowMs() - heardAtMs - graceMs,
+    ).catch(getErrorMessage);
     problem = typeof left === "string" ? left : null;
-    if (left === 0 && nowMs() - askedAtMs > unusedMs) {
+    if (left === 0 && nowMs() - contactedAtMs > unusedMs) {
       await removeGuards(engine, label).catch(() => undefined);
     }
   }
@@ -71,20 +73,22 @@ export async function removeGuards(engine: Engine, label: string): Promise<void>
   const query = { all: "1", filters: JSON.stringify({ label: [`${guardLabel}=${label}`] }) };
   const all = await engine.json<{ Id: string }[]>("GET", "/containers/json", { query });
   for (const { Id } of all) {
-    await engine.bytes("DELETE", `/containers/${Id}`, { query: { force: "1" } }).catch(notThere);
+    await engine
+      .bytes("DELETE", `/containers/${Id}`, { query: { force: "1" } })
+      .catch(ignoreMissing);
   }
 }
 
 /** @returns how many containers there were to guard */
-async function endThoseAlone(
+async function removeDisconnectedContainers(
   workloadHost: Pick<WorkloadHost, "engine" | "networks" | "label">,
-  aloneMs: number,
+  disconnectedMs: number,
 ): Promise<number> {
   const guarded = [...(await listContainers(workloadHost, aloneLabel)).values()];
-  const over = guarded.filter(({ aloneMsMax }) => aloneMs >= (aloneMsMax ?? 0));
-  await Promise.all(over.map(({ id }) => removeContainer(workloadHost, id, 0)));
+  const expired = guarded.filter(({ aloneMsMax }) => disconnectedMs >= (aloneMsMax ?? 0));
+  await Promise.all(expired.map(({ id }) => removeContainer(workloadHost, id, 0)));
   return guarded.length;
 }
 
-const [, , givenRole, socket = "", label = "", heardAtText = ""] = process.argv;
-if (givenRole === role) await guard(socket, label, heardAtText);
+const [, , roleArgument, socket = "", label = "", heardAtText = ""] = process.argv;
+if (roleArgument === role) await guard(socket, label, heardAtText);

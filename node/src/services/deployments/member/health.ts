@@ -2,31 +2,31 @@
 import { request } from "node:http";
 import { connect } from "node:net";
 import type { Health } from "../spec.ts";
-import { type Engine, unframed } from "./engine.ts";
+import { decodeOutput, type Engine } from "./engine.ts";
 
 /** A connection that stays open for so long is healthy: the service waits for the client to speak first. */
 const openMsMax = 250;
 
-export type Reached = {
+export type CheckTarget = {
   readonly engine: Engine;
   readonly container: string;
   /** The address at which this node reaches a port of the container. @throws Error if it did not declare the port */
   readonly addressOf: (port: number) => { readonly host: string; readonly port: number };
 };
 
-/** @param signal aborted when the replica is to end @throws by its promise: Error with what went wrong */
+/** @param signal aborted when the replica is to end Rejects with an Error that describes the failure */
 export type Check = (signal: AbortSignal) => Promise<void>;
 
-export function checkOf(health: Health, reached: Reached): Check {
-  const ask: Check =
+export function createHealthCheck(health: Health, checkTarget: CheckTarget): Check {
+  const runCheck: Check =
     health.kind === "exec"
-      ? commandIn(health, reached)
-      : (signal) => checkPort(health, reached.addressOf(health.port), signal);
+      ? createExecCheck(health, checkTarget)
+      : (signal) => checkPort(health, checkTarget.addressOf(health.port), signal);
   return async (signal) => {
-    // The limit covers the whole check. An answer that comes bit by bit would never hit a limit on silence.
+    // The timeout covers the whole check. A response that trickles in would never hit an idle timeout.
     const ending = AbortSignal.any([signal, AbortSignal.timeout(health.timeoutMs)]);
     try {
-      await ask(ending);
+      await runCheck(ending);
     } catch (error) {
       signal.throwIfAborted();
       if (ending.aborted) throw new Error(`no answer in ${health.timeoutMs} ms`, { cause: error });
@@ -37,19 +37,19 @@ export function checkOf(health: Health, reached: Reached): Check {
 
 function checkPort(
   health: Exclude<Health, { kind: "exec" }>,
-  address: ReturnType<Reached["addressOf"]>,
+  address: ReturnType<CheckTarget["addressOf"]>,
   signal: AbortSignal,
 ): Promise<void> {
   return new Promise<void>((resolve, reject) => {
     const closed = `no answer; expected the container to listen at 0.0.0.0:${health.port}`;
     const fail = (why: string) => reject(new Error(`port ${health.port}: ${why}`));
-    const failBy = ({ code = "", message }: NodeJS.ErrnoException) =>
+    const failWithError = ({ code = "", message }: NodeJS.ErrnoException) =>
       fail(["ECONNREFUSED", "ECONNRESET"].includes(code) ? closed : message);
     if (health.kind === "tcp") {
       const socket = connect({ ...address, signal });
-      const end = (isWell: boolean) => {
+      const end = (isHealthy: boolean) => {
         socket.destroy();
-        if (isWell) resolve();
+        if (isHealthy) resolve();
         else fail(closed);
       };
       // An engine's proxy accepts every connection, and closes it at once if the container does not accept it.
@@ -59,44 +59,48 @@ function checkPort(
       socket
         .on("data", () => end(true))
         .on("end", () => end(false))
-        .on("error", failBy);
+        .on("error", failWithError);
       return;
     }
     const { path, host } = health;
     const headers = host === undefined ? {} : { host };
     const outgoing = request({ ...address, path, headers, signal }, ({ statusCode = 0 }) => {
-      const isWell = statusCode >= 200 && statusCode < 400;
-      if (isWell) resolve();
+      const isHealthy = statusCode >= 200 && statusCode < 400;
+      if (isHealthy) resolve();
       else fail(`${health.path} answered ${statusCode}`);
       outgoing.destroy();
     });
-    outgoing.on("error", failBy).end();
+    outgoing.on("error", failWithError).end();
   });
 }
 
 type Command = { readonly Running: boolean; readonly ExitCode: number | null };
 
 /** Engines never end a command in a container. So only one runs at a time, or they would fill it. */
-function commandIn(
+function createExecCheck(
   { command }: Extract<Health, { kind: "exec" }>,
-  { engine, container }: Reached,
+  { engine, container }: CheckTarget,
 ): Check {
-  const stateOf = (id: string) => engine.json<Command>("GET", `/exec/${id}/json`);
+  const inspectExec = (id: string) => engine.json<Command>("GET", `/exec/${id}/json`);
   let last: string | null = null;
   return async (signal) => {
-    if (last !== null && (await stateOf(last)).Running) {
+    if (last !== null && (await inspectExec(last)).Running) {
       throw new Error(`${command[0]} has not ended since an earlier check`);
     }
     const body = { Cmd: command, AttachStdout: true, AttachStderr: true };
-    const made = { body, signal };
-    const { Id } = await engine.json<{ Id: string }>("POST", `/containers/${container}/exec`, made);
+    const createOptions = { body, signal };
+    const { Id } = await engine.json<{ Id: string }>(
+      "POST",
+      `/containers/${container}/exec`,
+      createOptions,
+    );
     last = Id;
     // It answers once the command has ended.
-    const started = { body: { Detach: false, Tty: false }, signal };
-    const output = await engine.bytes("POST", `/exec/${Id}/start`, started, 4_096);
-    const { ExitCode } = await stateOf(Id);
+    const startOptions = { body: { Detach: false, Tty: false }, signal };
+    const output = await engine.bytes("POST", `/exec/${Id}/start`, startOptions, 4_096);
+    const { ExitCode } = await inspectExec(Id);
     if (ExitCode === 0) return;
-    const printed = unframed(output).trim();
+    const printed = decodeOutput(output).trim();
     throw new Error(`${command[0]} ended with ${ExitCode}${printed && `: ${printed}`}`);
   };
 }

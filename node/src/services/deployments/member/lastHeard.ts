@@ -1,13 +1,13 @@
-/** Measures by this member's monotonic clock how long others have been silent, since it saw their last sign of life. */
+/** Measures by this member's monotonic clock how long others have been silent, since it saw their last heartbeat. */
 import { lostMs } from "../silence.ts";
-import type { Member, Sign } from "../tables.ts";
+import type { Heartbeat, Member } from "../tables.ts";
 
 export type LastHeard = {
-  look(others: readonly Member[]): void;
+  observe(others: readonly Member[]): void;
   /** Members whose silence is long enough to report, or has grown by enough. */
-  toSay(others: readonly Member[]): Sign["silent"];
+  listReportable(others: readonly Member[]): Heartbeat["silent"];
   /** Call it if this member was cut off itself, or nobody had anything to report. */
-  beginAnew(): void;
+  reset(): void;
 };
 
 /** A silence is reported again after it has grown by this much. */
@@ -16,19 +16,19 @@ const stepMs = 5_000;
 export function createLastHeard(nowMs: () => number = () => performance.now()): LastHeard {
   const since = new Map<string, { readonly beat: string; readonly atMs: number }>();
   return {
-    look(others) {
+    observe(others) {
       for (const { member, beat } of others) {
         if (since.get(member)?.beat !== beat) since.set(member, { beat, atMs: nowMs() });
       }
     },
-    toSay: (others) =>
+    listReportable: (others) =>
       Object.fromEntries(
         others.flatMap(({ member, beat, silentMs }) => {
           const ms = nowMs() - (since.get(member)?.atMs ?? nowMs());
-          const isNews = ms >= lostMs && ms >= silentMs + stepMs;
-          return isNews ? [[member, { beat, ms }]] : [];
+          const shouldReport = ms >= lostMs && ms >= silentMs + stepMs;
+          return shouldReport ? [[member, { beat, ms }]] : [];
         }),
       ),
-    beginAnew: () => since.clear(),
+    reset: () => since.clear(),
   };
 }

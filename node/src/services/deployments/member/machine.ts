@@ -6,7 +6,7 @@ import { readFile } from "node:fs/promises";
 import { isAbsolute, join, relative, resolve } from "node:path";
 import { isThisMachine } from "../urls.ts";
 import type { Engine } from "./engine.ts";
-import { unless } from "./networks.ts";
+import { ignoreStatus } from "./networks.ts";
 
 export type Machine = {
   /** The addresses on which ports are published: the first is for clients, and one of them is for this node. */
@@ -14,12 +14,12 @@ export type Machine = {
   /** The address that this node uses: its index in `publishedAt`, and the host. */
   readonly reached: { readonly at: number; readonly host: string };
   /** Converts a path of this node's to the engine's. @throws Error if the engine does not see it */
-  seen(path: string): string;
+  toEnginePath(path: string): string;
   /** This node's own container; null if it runs in none. */
-  readonly own: Own | null;
+  readonly own: OwnContainer | null;
 };
 /** The settings with which another container runs the same program with the same rights. */
-export type Own = {
+export type OwnContainer = {
   readonly image: string;
   readonly user: string;
   readonly capabilities: readonly string[];
@@ -43,32 +43,32 @@ type Inspected = {
   };
 };
 
-const here = "127.0.0.1";
+const loopback = "127.0.0.1";
 const projectLabel = "com.docker.compose.project";
 
 /** @param endpoint this member's URL for clients. If only this machine reaches it, the same holds for its workloads */
-export async function machineOf(engine: Engine, endpoint: string): Promise<Machine> {
+export async function inspectMachine(engine: Engine, endpoint: string): Promise<Machine> {
   const isLocal = isThisMachine(endpoint);
-  const everywhere = isLocal ? here : "0.0.0.0";
-  const id = await ownId();
+  const publishAddress = isLocal ? loopback : "0.0.0.0";
+  const id = await readOwnContainerId();
   // null if the container belongs to another engine, and this one runs inside it.
   const holder = id === null ? null : await inspect(engine, id);
   if (id === null || holder === null) {
     return {
-      publishedAt: [everywhere],
-      reached: { at: 0, host: here },
+      publishedAt: [publishAddress],
+      reached: { at: 0, host: loopback },
       own: null,
-      seen: resolve,
+      toEnginePath: resolve,
     };
   }
-  const own = await nodeAmong(engine, id, holder);
+  const own = await findNodeContainer(engine, id, holder);
   const gateway = Object.values(holder.NetworkSettings.Networks).find(
     ({ Gateway }) => Gateway !== "",
   );
-  const host = gateway?.Gateway ?? here;
-  const isReached = !isLocal || host === here;
+  const host = gateway?.Gateway ?? loopback;
+  const isReached = !isLocal || host === loopback;
   return {
-    publishedAt: isReached ? [everywhere] : [everywhere, host],
+    publishedAt: isReached ? [publishAddress] : [publishAddress, host],
     reached: { at: isReached ? 0 : 1, host },
     own: {
       image: own.Image,
@@ -76,16 +76,16 @@ export async function machineOf(engine: Engine, endpoint: string): Promise<Machi
       capabilities: own.HostConfig.CapAdd ?? [],
       groups: own.HostConfig.GroupAdd ?? [],
     },
-    seen: (path) => seenBy(own.Mounts, resolve(path)),
+    toEnginePath: (path) => resolveThroughMounts(own.Mounts, resolve(path)),
   };
 }
 
 function inspect(engine: Engine, id: string): Promise<Inspected | null> {
-  return engine.json<Inspected>("GET", `/containers/${id}/json`).catch(unless(404));
+  return engine.json<Inspected>("GET", `/containers/${id}/json`).catch(ignoreStatus(404));
 }
 
 /** Containers that share a network namespace all see its holder's id. The node is the one with DOCKER_SOCKET. */
-export async function nodeAmong(
+export async function findNodeContainer(
   engine: Engine,
   holderId: string,
   holder: Inspected,
@@ -105,22 +105,22 @@ export async function nodeAmong(
 }
 
 /** An engine mounts its own files into each container, from a folder that is named after the container's id. */
-async function ownId(): Promise<string | null> {
+async function readOwnContainerId(): Promise<string | null> {
   const mounts = await readFile("/proc/self/mountinfo", "utf8").catch(() => "");
   const [, id = null] = /\/([0-9a-f]{64})\/(?:\w+\/)?(?:hostname|hosts) /.exec(mounts) ?? [];
   return id;
 }
 
-function seenBy(mounts: Inspected["Mounts"], path: string): string {
+function resolveThroughMounts(mounts: Inspected["Mounts"], path: string): string {
   // The innermost mount counts, because others may be mounted below it.
-  const around = mounts
+  const innermost = mounts
     .filter(({ Destination }) => isWithin(Destination, path))
     .sort((a, b) => b.Destination.length - a.Destination.length)[0];
-  if (around !== undefined) return join(around.Source, relative(around.Destination, path));
+  if (innermost !== undefined) return join(innermost.Source, relative(innermost.Destination, path));
   throw new Error(`${path} is in this node's container alone: expected a volume there`);
 }
 
 function isWithin(folder: string, path: string): boolean {
-  const way = relative(folder, path);
-  return !way.startsWith("..") && !isAbsolute(way);
+  const relativePath = relative(folder, path);
+  return !relativePath.startsWith("..") && !isAbsolute(relativePath);
 }

@@ -23,12 +23,12 @@ type Network = {
 };
 
 const bridge = "com.docker.network.bridge";
-const exists = 409;
+const conflictStatus = 409;
 /** IPv4's dummy address (RFC 7600), which is never a destination. Sandboxes do use the ranges for examples. */
-const noMachine = "192.0.0.8";
+const dummyAddress = "192.0.0.8";
 
 /** @param node part of the networks' names @param label by which this member finds its own */
-export function networksOf(engine: Engine, node: string, label: string): Networks {
+export function createNetworks(engine: Engine, node: string, label: string): Networks {
   return {
     async forWorkload({ egress, uses = [] }) {
       const closed = uses.length > 0 ? "linked" : "closed";
@@ -37,7 +37,7 @@ export function networksOf(engine: Engine, node: string, label: string): Network
       const Options = {
         [`${bridge}.enable_icc`]: "false",
         [`${bridge}.enable_ip_masquerade`]: String(kind !== "closed"),
-        ...(kind === "linked" && { "com.docker.network.host_ipv4": noMachine }),
+        ...(kind === "linked" && { "com.docker.network.host_ipv4": dummyAddress }),
       };
       const [key = "", value = ""] = label.split("=");
       // An engine may turn IPv6 on by default, and would give those packets the machine's own address.
@@ -50,13 +50,13 @@ export function networksOf(engine: Engine, node: string, label: string): Network
       };
       let network = await find();
       if (network === undefined) {
-        await engine.json("POST", "/networks/create", { body }).catch(unless(exists));
+        await engine.json("POST", "/networks/create", { body }).catch(ignoreStatus(conflictStatus));
         network = await find();
       }
       // An engine may leave out options that it does not know.
-      for (const [option, wanted] of Object.entries(Options)) {
-        if (network?.Options?.[option] === wanted) continue;
-        const problem = `the engine has no network ${Name} with ${option}=${wanted}`;
+      for (const [option, expected] of Object.entries(Options)) {
+        if (network?.Options?.[option] === expected) continue;
+        const problem = `the engine has no network ${Name} with ${option}=${expected}`;
         throw new EngineError(0, `${problem}; expected that, to isolate workloads`);
       }
       return Name;
@@ -68,14 +68,14 @@ export function networksOf(engine: Engine, node: string, label: string): Network
       });
       // If a container has joined meanwhile, the engine refuses, and the network stays.
       for (const { Id } of unused) {
-        await engine.json("DELETE", `/networks/${Id}`).catch(unless(403, 404, 409));
+        await engine.json("DELETE", `/networks/${Id}`).catch(ignoreStatus(403, 404, 409));
       }
     },
   };
 }
 
 /** For `catch`: turns errors with these statuses into null. */
-export function unless(...statuses: readonly number[]): (error: unknown) => null {
+export function ignoreStatus(...statuses: readonly number[]): (error: unknown) => null {
   return (error) => {
     if (error instanceof EngineError && statuses.includes(error.status)) return null;
     throw error;

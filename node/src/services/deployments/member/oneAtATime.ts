@@ -1,21 +1,21 @@
 /** Runs a member's background tasks that must not overlap, such as requests to its engine. */
-import { reasonOf } from "../../../errors.ts";
+import { getErrorMessage } from "../../../errors.ts";
 import type { At } from "../../../framework/service.ts";
 
 /** @param everyMs shortest interval between starts @returns a function that starts a task, unless one still runs */
 export function oneAtATime(
   { signal, warn }: Pick<At<never>, "signal" | "warn">,
-  sentence: string,
+  failureMessage: string,
   everyMs = 0,
 ) {
   let isBusy = false;
-  let beganMs = Number.NEGATIVE_INFINITY;
+  let startedMs = Number.NEGATIVE_INFINITY;
   return (task: () => Promise<void>): void => {
-    if (isBusy || performance.now() - beganMs < everyMs) return;
-    [isBusy, beganMs] = [true, performance.now()];
+    if (isBusy || performance.now() - startedMs < everyMs) return;
+    [isBusy, startedMs] = [true, performance.now()];
     task()
       .catch((error: unknown) => {
-        if (!signal.aborted) warn({ reason: reasonOf(error) }, sentence);
+        if (!signal.aborted) warn({ reason: getErrorMessage(error) }, failureMessage);
       })
       .finally(() => {
         isBusy = false;

@@ -1,19 +1,19 @@
-/** Opens what owners have sealed to the members. */
+/** Decrypts the secrets that owners have sealed to the members. */
 import type { At } from "../../../framework/service.ts";
 import { type Env, openEnv, privateKeyAt } from "../../sealedEnv.ts";
-import { loginOwner, registryOf } from "../registry.ts";
-import { templateOf } from "../spec.ts";
+import { loginOwner, parseRegistry } from "../registry.ts";
+import { templateSchema } from "../spec.ts";
 import type { Deployment } from "../tables.ts";
 
 type MemberContext = Pick<At<never>, "secret" | "chain">;
 
 /** Checked here, because an engine would quote an invalid variable in its error, which anybody can read. */
-const variables = templateOf.shape.env;
+const variables = templateSchema.shape.env;
 
 /** All variables of a replica. @throws Error if they were sealed to another key, or are invalid */
-export async function envOf(at: MemberContext, { name, spec }: Deployment): Promise<Env> {
+export async function decryptEnv(at: MemberContext, { name, spec }: Deployment): Promise<Env> {
   if (spec.sealedEnv === null) return spec.env;
-  const sealed = await opened(at, spec.sealedEnv, name);
+  const sealed = await tryDecrypt(at, spec.sealedEnv, name);
   if (sealed === null) {
     throw new Error(`expected variables that were sealed to this cluster's key, for ${name}`);
   }
@@ -29,20 +29,20 @@ export async function envOf(at: MemberContext, { name, spec }: Deployment): Prom
  * @returns no header for a login at another registry, as the image may have changed since
  * @see https://docs.docker.com/reference/api/engine/ on `X-Registry-Auth`
  */
-export async function loginOf(
+export async function buildRegistryAuth(
   at: MemberContext,
   { name, spec }: Deployment,
 ): Promise<Readonly<Record<string, string>>> {
   if (spec.registryAuth === null) return {};
-  const login = await opened(at, spec.registryAuth, loginOwner(name, spec.image));
+  const login = await tryDecrypt(at, spec.registryAuth, loginOwner(name, spec.image));
   if (login === null) return {};
-  const shown = JSON.stringify({ ...login, serveraddress: registryOf(spec.image) });
-  return { "x-registry-auth": Buffer.from(shown).toString("base64url") };
+  const credentials = JSON.stringify({ ...login, serveraddress: parseRegistry(spec.image) });
+  return { "x-registry-auth": Buffer.from(credentials).toString("base64url") };
 }
 
 /** null if it was sealed to another key, or for another owner. */
-async function opened(at: MemberContext, sealed: string, owner: string): Promise<Env | null> {
-  const whose = { ...at.chain, service: "deployments", owner } as const;
+async function tryDecrypt(at: MemberContext, sealed: string, owner: string): Promise<Env | null> {
+  const binding = { ...at.chain, service: "deployments", owner } as const;
   const key = await privateKeyAt(at);
-  return openEnv(sealed, key, whose).catch(() => null);
+  return openEnv(sealed, key, binding).catch(() => null);
 }

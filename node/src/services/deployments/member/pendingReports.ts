@@ -1,32 +1,32 @@
 /** Collects what the cluster does not know yet about this member's replicas. */
-import type { Replica, Sign } from "../tables.ts";
+import type { Heartbeat, Replica } from "../tables.ts";
 import type { Boot } from "./boot.ts";
-import type { Keeper } from "./replica.ts";
+import type { ReplicaSupervisor } from "./replica.ts";
 import type { ReplicaReport } from "./watch.ts";
 
-/** @param own by `NAME/ID`, like `keepers` */
+/** @param own by `NAME/ID`, like `supervisors` */
 export function pendingReports(
-  keepers: ReadonlyMap<string, Pick<Keeper, "report" | "isGone" | "wasHere">>,
+  supervisors: ReadonlyMap<string, Pick<ReplicaSupervisor, "report" | "isGone" | "wasHere">>,
   own: ReadonlyMap<string, Replica>,
   boot: Pick<Boot, "mayRunElsewhere">,
-): Pick<Sign, "replicas" | "gone"> {
+): Pick<Heartbeat, "replicas" | "gone"> {
   const gone: string[] = [];
   const changed: [string, ReplicaReport][] = [];
-  for (const [place, keeper] of keepers) {
-    const row = own.get(place);
+  for (const [replicaKey, supervisor] of supervisors) {
+    const row = own.get(replicaKey);
     if (row === undefined) continue;
-    if (keeper.isGone() && (keeper.wasHere() || !boot.mayRunElsewhere(row))) {
-      gone.push(place);
+    if (supervisor.isGone() && (supervisor.wasHere() || !boot.mayRunElsewhere(row))) {
+      gone.push(replicaKey);
       continue;
     }
-    const { state, reason, exitCode, restarts, urls } = keeper.report();
+    const { state, reason, exitCode, restarts, urls } = supervisor.report();
     const isSame =
       row.state === state &&
       row.reason === reason &&
       row.exitCode === exitCode &&
       row.restarts === restarts &&
       JSON.stringify(row.urls) === JSON.stringify(urls);
-    if (!isSame) changed.push([place, { state, reason, exitCode, restarts, urls }]);
+    if (!isSame) changed.push([replicaKey, { state, reason, exitCode, restarts, urls }]);
   }
   return { gone, replicas: Object.fromEntries(changed) };
 }
@@ -40,17 +40,17 @@ export function pendingReports(
 export function pendingWithoutEngine(
   own: ReadonlyMap<string, Replica>,
   reason: string | null,
-): Pick<Sign, "replicas" | "gone"> {
+): Pick<Heartbeat, "replicas" | "gone"> {
   // Lost replicas were already replaced.
   const all = [...own].filter(([, { state }]) => state !== "lost");
   const gone = all
     .filter(([, replica]) => replica.stopAfterDisconnectMs === null)
-    .map(([place]) => place);
-  const waiting = all.flatMap(([place, replica]): [string, ReplicaReport][] => {
+    .map(([replicaKey]) => replicaKey);
+  const waiting = all.flatMap(([replicaKey, replica]): [string, ReplicaReport][] => {
     const { stopAfterDisconnectMs, exitCode, restarts } = replica;
     if (stopAfterDisconnectMs === null || (replica.state === "exited" && replica.reason === reason))
       return [];
-    return [[place, { state: "exited", reason, exitCode, restarts, urls: [] }]];
+    return [[replicaKey, { state: "exited", reason, exitCode, restarts, urls: [] }]];
   });
   return { gone, replicas: Object.fromEntries(waiting) };
 }

@@ -1,4 +1,4 @@
-/** Runs a guard beside this node. Without one, nothing starts that must not run on alone. */
+/** Runs a guard beside this node. Without one, no replica starts that must stop when its member is disconnected. */
 import { existsSync } from "node:fs";
 import { realpath } from "node:fs/promises";
 import { connect } from "node:net";
@@ -9,16 +9,16 @@ import type { Replica } from "../tables.ts";
 import { createNamed, outsideCompose, type WorkloadHost } from "./containers.ts";
 import type { Engine } from "./engine.ts";
 import { guardLabel, guardSocket, nowMs, program, removeGuards, role, unusedMs } from "./guard.ts";
-import type { Own } from "./machine.ts";
-import { unless } from "./networks.ts";
+import type { OwnContainer } from "./machine.ts";
+import { ignoreStatus } from "./networks.ts";
 
-export type Guarded = {
+export type GuardClient = {
   /**
    * Tells the guard when this member was last heard. Starts one, unless an earlier process has.
    *
-   * @throws Error with what keeps the guard from its work
+   * @throws Error with the reason why the guard cannot work
    */
-  tell(workloadHost: WorkloadHost): Promise<void>;
+  update(workloadHost: WorkloadHost): Promise<void>;
   /**
    * Resolves once there is a guard, and the member is heard. Create the container before this call, and start it after:
    * then the guard removes it if this process hangs in between.
@@ -28,14 +28,14 @@ export type Guarded = {
   mayStart(replica: Replica): Promise<void>;
 };
 
-const answerMsMax = 2_000;
+const responseTimeoutMs = 2_000;
 const startMsMax = 30_000;
-const lookMs = 100;
+const pollIntervalMs = 100;
 /** Enough for the engine's longest list of containers, as text and parsed, beside what is left of the last one. */
 export const flags = ["--max-old-space-size=80", "--max-semi-space-size=1"];
 const libraries = ["/lib", "/lib64", "/usr"];
 
-type Needs = {
+type GuardOptions = {
   /** The engine's socket. */
   readonly socket: string;
   /** On this member's disk. */
@@ -44,32 +44,33 @@ type Needs = {
   readonly heardAtMs: () => number;
 };
 
-export function createGuarded({ socket, folder, heardAtMs }: Needs): Guarded {
+export function createGuardClient({ socket, folder, heardAtMs }: GuardOptions): GuardClient {
   let answeredAtMs = Number.NEGATIVE_INFINITY;
-  const isThere = () => nowMs() - answeredAtMs < unusedMs / 2;
+  const isGuardAlive = () => nowMs() - answeredAtMs < unusedMs / 2;
 
-  async function say(): Promise<boolean> {
-    const saidAtMs = nowMs();
-    const answer = await sayAt(join(folder, guardSocket), String(heardAtMs()));
-    if (answer === null) return false;
-    if (answer !== role) throw new Error(`its guard: ${answer}`);
-    answeredAtMs = saidAtMs;
+  async function pingGuard(): Promise<boolean> {
+    const sentAtMs = nowMs();
+    const response = await sendToGuard(join(folder, guardSocket), String(heardAtMs()));
+    if (response === null) return false;
+    if (response !== role) throw new Error(`its guard: ${response}`);
+    answeredAtMs = sentAtMs;
     return true;
   }
 
   return {
-    async tell(workloadHost) {
-      if (await say()) return;
+    async update(workloadHost) {
+      if (await pingGuard()) return;
       await makeFolder(folder);
       await start(workloadHost, { socket: resolve(socket), folder: resolve(folder), heardAtMs });
-      for (const startedMs = nowMs(); !(await say()); await pause(lookMs)) {
-        if (nowMs() - startedMs > startMsMax) throw new Error("it was started, and says nothing");
+      for (const startedMs = nowMs(); !(await pingGuard()); await pause(pollIntervalMs)) {
+        if (nowMs() - startedMs > startMsMax)
+          throw new Error("the guard was started, but does not respond");
       }
     },
     async mayStart({ stopAfterDisconnectMs }) {
       if (stopAfterDisconnectMs === null) return;
-      for (const askedMs = nowMs(); !isThere(); await pause(lookMs)) {
-        if (nowMs() - askedMs > startMsMax) throw new Error("its guard does not start");
+      for (const waitStartMs = nowMs(); !isGuardAlive(); await pause(pollIntervalMs)) {
+        if (nowMs() - waitStartMs > startMsMax) throw new Error("its guard does not start");
       }
       if (nowMs() - heardAtMs() < stopAfterDisconnectMs) return;
       throw new Error("nothing is heard of the other members");
@@ -77,11 +78,11 @@ export function createGuarded({ socket, folder, heardAtMs }: Needs): Guarded {
   };
 }
 
-/** @returns the guard's role, or what keeps it from its work; null if no guard has answered */
-function sayAt(path: string, text: string): Promise<string | null> {
+/** @returns the guard's role, or the reason why it cannot work; null if no guard has answered */
+function sendToGuard(path: string, text: string): Promise<string | null> {
   return new Promise((resolve) => {
     const socket = connect(path, () => socket.write(text));
-    socket.setTimeout(answerMsMax, () => socket.destroy());
+    socket.setTimeout(responseTimeoutMs, () => socket.destroy());
     socket.on("data", (data) => resolve(String(data)));
     socket.on("error", () => socket.destroy());
     socket.on("close", () => resolve(null));
@@ -92,10 +93,13 @@ function sayAt(path: string, text: string): Promise<string | null> {
  * Starts the guard in a container, which the engine restarts if it is killed. So a service manager that kills this node
  * with all its child processes leaves the guard running.
  */
-async function start({ engine, machine, label }: WorkloadHost, needs: Needs): Promise<void> {
-  const { socket, folder, heardAtMs } = needs;
-  const { own, seen } = machine;
-  const { image, user, capabilities, groups } = own ?? (await likeThisProcess(engine));
+async function start(
+  { engine, machine, label }: WorkloadHost,
+  guardOptions: GuardOptions,
+): Promise<void> {
+  const { socket, folder, heardAtMs } = guardOptions;
+  const { own, toEnginePath: seen } = machine;
+  const { image, user, capabilities, groups } = own ?? (await describeThisProcess(engine));
   const body = {
     Image: image,
     User: user,
@@ -126,14 +130,14 @@ async function start({ engine, machine, label }: WorkloadHost, needs: Needs): Pr
 }
 
 /** The end of a tar archive, and so an empty archive. */
-const nothing = Buffer.alloc(1_024);
+const emptyArchive = Buffer.alloc(1_024);
 
 /** For a node outside containers: an empty image, which needs no registry. */
-async function likeThisProcess(engine: Engine): Promise<Own> {
+async function describeThisProcess(engine: Engine): Promise<OwnContainer> {
   const query = { fromSrc: "-", repo: "dstack-cluster-guard" };
   // Each new image would take the name from the last one, which would remain.
-  const known = await engine.json("GET", `/images/${query.repo}/json`).catch(unless(404));
-  if (known === null) await engine.bytes("POST", "/images/create", { query, body: nothing });
+  const known = await engine.json("GET", `/images/${query.repo}/json`).catch(ignoreStatus(404));
+  if (known === null) await engine.bytes("POST", "/images/create", { query, body: emptyArchive });
   const user = `${process.getuid?.() ?? 0}:${process.getgid?.() ?? 0}`;
   const groups = (process.getgroups?.() ?? []).map(String);
   // Like root outside a container, it can read the files of other users.

@@ -1,6 +1,6 @@
 /** How much processor and memory containers use, as their engine measures it. */
 import { listContainers, type WorkloadHost } from "./containers.ts";
-import { unless } from "./networks.ts";
+import { ignoreStatus } from "./networks.ts";
 
 export type Usage = { readonly cpu: number; readonly memoryMb: number };
 
@@ -21,22 +21,22 @@ export type Stats = {
 };
 
 /** @returns the running replicas of a deployment at this member, by `NAME/ID` */
-export async function usageAt(host: WorkloadHost, name: string): Promise<Record<string, Usage>> {
+export async function fetchUsage(host: WorkloadHost, name: string): Promise<Record<string, Usage>> {
   const running = [...(await listContainers(host))].filter(
-    ([place, { isRunning }]) => isRunning && place.startsWith(`${name}/`),
+    ([replicaKey, { isRunning }]) => isRunning && replicaKey.startsWith(`${name}/`),
   );
-  const measured = running.map(async ([place, { id }]) => {
+  const measured = running.map(async ([replicaKey, { id }]) => {
     const stats = await host.engine
       .json<Stats | null>("GET", `/containers/${id}/stats`, { query: { stream: "0" } })
-      .catch(unless(404));
-    const usage = stats && usageIn(stats);
-    return usage === null ? [] : [[place, usage] as const];
+      .catch(ignoreStatus(404));
+    const usage = stats && parseUsage(stats);
+    return usage === null ? [] : [[replicaKey, usage] as const];
   });
   return Object.fromEntries((await Promise.all(measured)).flat());
 }
 
 /** Cached files that the kernel would drop first do not count. @returns null if the container has ended */
-export function usageIn(stats: Stats): Usage | null {
+export function parseUsage(stats: Stats): Usage | null {
   const { usage, stats: kinds } = stats.memory_stats;
   const elapsedMs = Date.parse(stats.read) - Date.parse(stats.preread);
   if (usage === undefined || !(elapsedMs > 0)) return null;

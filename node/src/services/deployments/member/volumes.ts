@@ -3,7 +3,7 @@ import type { Template } from "../spec.ts";
 import type { Volume } from "../tables.ts";
 import type { Mount } from "./containerConfig.ts";
 import type { WorkloadHost } from "./containers.ts";
-import { unless } from "./networks.ts";
+import { ignoreStatus } from "./networks.ts";
 
 type Host = Pick<WorkloadHost, "engine" | "label">;
 
@@ -11,7 +11,7 @@ type Host = Pick<WorkloadHost, "engine" | "label">;
 const volumeLabel = "dstack-cluster.volume";
 
 /** The time keeps a new cluster from finding the data of an earlier one that had the same folder. */
-function nameOf({ label }: Host, { deployment, id, createdMs }: Volume): string {
+function engineVolumeName({ label }: Host, { deployment, id, createdMs }: Volume): string {
   return `${deployment}-${id}-${createdMs.toString(36)}-${label.split("=")[1]}`;
 }
 
@@ -30,7 +30,7 @@ export async function mountVolumes(
     const volume = volumes.find((each) => each.name === name && each.wanted);
     if (volume === undefined) throw new Error(`its volume ${name} was removed`);
     await requireVolume(host, volume);
-    mounts.push({ volume: nameOf(host, volume), path });
+    mounts.push({ volume: engineVolumeName(host, volume), path });
   }
   return mounts;
 }
@@ -38,8 +38,8 @@ export async function mountVolumes(
 async function requireVolume(host: Host, volume: Volume): Promise<void> {
   const { engine, label } = host;
   const { deployment, id, wasUsed } = volume;
-  const Name = nameOf(host, volume);
-  if ((await engine.json("GET", `/volumes/${Name}`).catch(unless(404))) === null) {
+  const Name = engineVolumeName(host, volume);
+  if ((await engine.json("GET", `/volumes/${Name}`).catch(ignoreStatus(404))) === null) {
     if (wasUsed) {
       const remedy = `\`deployment remove-volume ${deployment} ${id} --force\` goes on without its data`;
       throw new Error(`its volume ${Name} is missing on this machine: restore it, or ${remedy}`);
@@ -56,7 +56,7 @@ async function requireVolume(host: Host, volume: Volume): Promise<void> {
 
 /** @returns whether it is gone: engines keep a volume while a container has it */
 export async function deleteVolume(host: Host, volume: Volume): Promise<boolean> {
-  const path = `/volumes/${nameOf(host, volume)}`;
-  await host.engine.bytes("DELETE", path).catch(unless(404, 409));
-  return (await host.engine.json("GET", path).catch(unless(404))) === null;
+  const path = `/volumes/${engineVolumeName(host, volume)}`;
+  await host.engine.bytes("DELETE", path).catch(ignoreStatus(404, 409));
+  return (await host.engine.json("GET", path).catch(ignoreStatus(404))) === null;
 }

@@ -1,65 +1,65 @@
 /** Watches a replica's container while it runs. */
 import { setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../../../errors.ts";
+import { getErrorMessage } from "../../../errors.ts";
 import type { Health } from "../spec.ts";
 import type { Replica, State } from "../tables.ts";
 import {
-  addressIn,
   type Container,
-  endOf,
+  findPortAddress,
   inspectContainer,
-  urlsOf,
+  listContainerUrls,
   type WorkloadHost,
+  waitForExit,
 } from "./containers.ts";
-import { checkOf } from "./health.ts";
+import { createHealthCheck } from "./health.ts";
 
 export type ReplicaReport = Pick<Replica, "state" | "reason" | "exitCode" | "restarts" | "urls">;
-type Watching = {
+type WatchContext = {
   readonly workloadHost: WorkloadHost;
   /** Aborted when the replica is to end. */
   readonly signal: AbortSignal;
   say(state: State, details?: Partial<ReplicaReport>): void;
 };
 
-const lookMs = 1_000;
+const firstCheckMs = 1_000;
 /** The engine reports the container's end, so nobody has to poll. */
-const restMs = 3_600_000;
+const idleWaitMs = 3_600_000;
 
 /** @param health null: a running container is healthy @returns what was wrong with it; null if it ended by itself */
 export async function watch(
-  { workloadHost, signal, say }: Watching,
+  { workloadHost, signal, say }: WatchContext,
   health: Health | null,
   container: Container,
 ): Promise<string | null> {
   const { id } = container;
-  const urls = urlsOf(workloadHost, container);
-  const addressOf = (port: number) => addressIn(workloadHost, container, port);
+  const urls = listContainerUrls(workloadHost, container);
+  const addressOf = (port: number) => findPortAddress(workloadHost, container, port);
   const check =
-    health && checkOf(health, { engine: workloadHost.engine, container: id, addressOf });
-  const beganMs = performance.now();
+    health && createHealthCheck(health, { engine: workloadHost.engine, container: id, addressOf });
+  const startedMs = performance.now();
   say("starting", { urls });
-  let [waitMs, failures, wasWell] = [lookMs, 0, false];
-  for (let ending = endOf(workloadHost, id); ; waitMs = health?.everyMs ?? restMs) {
+  let [waitMs, failures, wasHealthy] = [firstCheckMs, 0, false];
+  for (let ending = waitForExit(workloadHost, id); ; waitMs = health?.everyMs ?? idleWaitMs) {
     const hasEnded = await Promise.race([
       ending.then(() => true),
       pause(waitMs, false, { signal }),
     ]);
     if (hasEnded) {
       if ((await inspectContainer(workloadHost, id))?.isRunning !== true) return null;
-      // Only the engine was away.
-      ending = endOf(workloadHost, id);
+      // The container still runs: only the engine was unreachable.
+      ending = waitForExit(workloadHost, id);
     }
     if (health === null || check === null) {
       // A container that ends at once was never healthy.
       say("healthy", { urls });
       continue;
     }
-    const problem = await check(signal).then(() => null, reasonOf);
+    const problem = await check(signal).then(() => null, getErrorMessage);
     signal.throwIfAborted();
     if (problem === null) {
-      [failures, wasWell] = [0, true];
+      [failures, wasHealthy] = [0, true];
       say("healthy", { urls });
-    } else if (wasWell || performance.now() - beganMs >= health.startMs) {
+    } else if (wasHealthy || performance.now() - startedMs >= health.startMs) {
       failures += 1;
       say("unhealthy", { reason: problem, urls });
       if (failures >= health.failuresMax) return `it is unhealthy: ${problem}`;

@@ -13,7 +13,7 @@ import { makeFolder } from "../../../folder.ts";
 import type { At } from "../../../framework/service.ts";
 import { sortedJson } from "../../typedCall.ts";
 
-export type Asking = Pick<At<never>, "secret" | "quote" | "member" | "chain">;
+export type SocketContext = Pick<At<never>, "secret" | "quote" | "member" | "chain">;
 export type Workload = {
   readonly deployment: string;
   readonly replica: string;
@@ -24,9 +24,9 @@ export type Workload = {
 export type WorkloadSocket = { close(): Promise<void> };
 
 const name = /^[\w.-]{1,64}$/;
-const nonceShape = /^([0-9a-f]{2}){0,32}$/;
+const noncePattern = /^([0-9a-f]{2}){0,32}$/;
 /** Each quote keeps the machine's quoting enclave busy. */
-const quotesAtOnce = 2;
+const concurrentQuotesMax = 2;
 /** The kernel refuses more. Otherwise a workload that calls without end would keep this node busy. */
 const callersMax = 16;
 const callsPerSecondMax = 50;
@@ -35,21 +35,21 @@ const silenceMsMax = 60_000;
 
 /** The text that a workload's quote covers, besides `memberWord`. */
 export function workloadStatement(
-  at: Pick<Asking, "member" | "chain">,
-  asker: Workload,
+  at: Pick<SocketContext, "member" | "chain">,
+  workload: Workload,
   nonce: string,
 ) {
   const { chainId, contract } = at.chain;
-  return sortedJson({ ...asker, chainId, contract, member: at.member, nonce });
+  return sortedJson({ ...workload, chainId, contract, member: at.member, nonce });
 }
 
 /** @param folder all that the workload sees of this member */
 export async function openWorkloadSocket(
   folder: string,
-  at: Asking,
-  asker: Workload,
+  at: SocketContext,
+  workload: Workload,
 ): Promise<WorkloadSocket> {
-  const answer = answersFor(at, asker);
+  const handleRequest = createRequestHandler(at, workload);
   const callers = new Set<Socket>();
   let calls = 0;
   const server = createServer({ allowHalfOpen: true }, (caller) => {
@@ -57,7 +57,7 @@ export async function openWorkloadSocket(
     if (calls === callsPerSecondMax) server.close();
     if (callers.size === callersMax) return void caller.destroy();
     callers.add(caller.once("close", () => callers.delete(caller)));
-    attend(caller, answer);
+    serveConnection(caller, handleRequest);
   });
   const path = join(folder, "member.sock");
   async function listen(): Promise<void> {
@@ -85,25 +85,25 @@ export async function openWorkloadSocket(
   };
 }
 
-type Answer = (url: URL) => Promise<object | number>;
+type RequestHandler = (url: URL) => Promise<object | number>;
 
-function answersFor(at: Asking, asker: Workload): Answer {
+function createRequestHandler(at: SocketContext, workload: Workload): RequestHandler {
   let quotes = 0;
   return async (url) => {
     const [, what = "", which = "", ...more] = url.pathname.split("/");
     if (more.length > 0) return 404;
-    if (what === "" && which === "") return { ...asker, member: at.member, ...at.chain };
+    if (what === "" && which === "") return { ...workload, member: at.member, ...at.chain };
     // The deployment's name comes first and has no slash, so no two names make the same path.
     if (what === "secrets" && name.test(which)) {
-      return { secret: await at.secret(`workload/${asker.deployment}/${which}`) };
+      return { secret: await at.secret(`workload/${workload.deployment}/${which}`) };
     }
     if (what !== "quote" || which !== "") return 404;
     const nonce = url.searchParams.get("nonce") ?? "";
-    if (!nonceShape.test(nonce)) return 400;
-    if (quotes >= quotesAtOnce) return 503;
+    if (!noncePattern.test(nonce)) return 400;
+    if (quotes >= concurrentQuotesMax) return 503;
     quotes += 1;
     try {
-      const text = workloadStatement(at, asker, nonce);
+      const text = workloadStatement(at, workload, nonce);
       return { ...(await at.quote(text)), text };
     } finally {
       quotes -= 1;
@@ -113,40 +113,40 @@ function answersFor(at: Asking, asker: Workload): Answer {
 
 /**
  * Handles one request a connection, of which only the first line counts. Node's own server reads ahead: some megabytes
- * of requests that do not wait for their answers would keep it busy for minutes.
+ * of requests that do not wait for their responses would keep it busy for minutes.
  */
-function attend(caller: Socket, answer: Answer): void {
+function serveConnection(caller: Socket, handleRequest: RequestHandler): void {
   let head = "";
   for (const event of ["end", "error", "timeout"]) caller.on(event, () => caller.destroy());
   caller.setTimeout(silenceMsMax);
   caller.on("data", (chunk) => {
     head += chunk.subarray(0, headBytesMax).toString("latin1");
-    const isWhole = head.includes("\r\n\r\n");
-    if (!isWhole && head.length < headBytesMax) return;
+    const isComplete = head.includes("\r\n\r\n");
+    if (!isComplete && head.length < headBytesMax) return;
     caller.pause();
     const [, method, path = ""] = /^([A-Z]+) (\/\S*) HTTP\/1/.exec(head) ?? [];
     const url = URL.parse(`http://member${path}`);
-    const question = () => {
-      if (!isWhole) return 431;
+    const dispatch = () => {
+      if (!isComplete) return 431;
       if (method === undefined || url === null) return 400;
-      return method === "GET" ? answer(url) : 405;
+      return method === "GET" ? handleRequest(url) : 405;
     };
-    new Promise<object | number>((resolve) => resolve(question())).then(
-      (result) => say(caller, result),
-      () => say(caller, 503),
+    new Promise<object | number>((resolve) => resolve(dispatch())).then(
+      (result) => writeResponse(caller, result),
+      () => writeResponse(caller, 503),
     );
   });
 }
 
 const refusals: Readonly<Record<number, string>> = {
-  400: "expected /, /secrets/NAME or /quote?nonce=HEX of at most 32 bytes, in small hex digits",
+  400: "expected /, /secrets/NAME or /quote?nonce=HEX of at most 32 bytes, in lower-case hex digits",
   404: "expected /, /secrets/NAME or /quote?nonce=HEX",
   405: "expected GET",
   431: `expected a request of at most ${headBytesMax} bytes`,
   503: "the member cannot answer that now: ask again",
 };
 
-function say(caller: Socket, result: object | number): void {
+function writeResponse(caller: Socket, result: object | number): void {
   const status = typeof result === "number" ? result : 200;
   const document = typeof result === "number" ? { detail: refusals[result] } : result;
   const body = `${JSON.stringify(document)}\n`;

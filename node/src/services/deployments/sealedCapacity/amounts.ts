@@ -16,27 +16,27 @@ type Affine = { readonly x: bigint; readonly y: bigint };
 /** The largest number that can be recovered, and as far below 0: 16 TiB in MiB. */
 export const amountMax = 2 ** 24;
 
-export function pointOf(amount: number): Point {
+export function amountToPoint(amount: number): Point {
   return Point.BASE.multiplyUnsafe(Fn.create(BigInt(amount)));
 }
 
 /** @returns null if the number is not between -`amountMax` and `amountMax` */
-export async function amountOf(point: Point): Promise<number | null> {
+export async function pointToAmount(point: Point): Promise<number | null> {
   steps ??= makeSteps();
   const { giants, known } = await steps;
   const at = point.toAffine();
   // Always takes all steps. Otherwise the time would tell the host how much there is.
-  const { sums, differences } = around(at, giants);
-  const places = [
+  const { sums, differences } = addAndSubtractAll(at, giants);
+  const candidates = [
     { x: at.x, from: 0 },
     ...differences.map((place, index) => ({ x: place.x, from: (index + 1) * giantStep })),
     ...sums.map((place, index) => ({ x: place.x, from: -(index + 1) * giantStep })),
   ];
-  for (const place of places) {
+  for (const place of candidates) {
     const distance = known.get(place.x);
     if (distance === undefined) continue;
     // A point and its negative have the same x.
-    const isAbove = pointOf(place.from + distance).equals(point);
+    const isAbove = amountToPoint(place.from + distance).equals(point);
     return isAbove ? place.from + distance : place.from - distance;
   }
   return null;
@@ -55,8 +55,8 @@ const giantStep = 2 * babyCount + 1;
 let steps: Promise<Steps> | undefined;
 
 async function makeSteps(): Promise<Steps> {
-  const babies = await multiplesOf(Point.BASE, babyCount);
-  const giants = await multiplesOf(pointOf(giantStep), Math.ceil(amountMax / giantStep));
+  const babies = await computeMultiples(Point.BASE, babyCount);
+  const giants = await computeMultiples(amountToPoint(giantStep), Math.ceil(amountMax / giantStep));
   const known = new Map(babies.map(({ x }, index) => [x, index + 1]));
   for (const [index, { x }] of giants.entries()) known.set(x, (index + 1) * giantStep);
   // The point for 0 has no x. The library returns 0, which no other point has.
@@ -65,20 +65,20 @@ async function makeSteps(): Promise<Steps> {
 }
 
 /** 1, 2, 3, … times the point, computed some thousand in a turn. */
-async function multiplesOf(point: Point, count: number): Promise<readonly Affine[]> {
+async function computeMultiples(point: Point, count: number): Promise<readonly Affine[]> {
   const multiples = [point.toAffine()];
   while (multiples.length < count) {
     await endOfTurn();
     const near = multiples.slice(0, Math.min(1_000, (count - multiples.length) >> 1));
     const middle = point.multiplyUnsafe(BigInt(multiples.length + near.length + 1)).toAffine();
-    const { sums, differences } = around(middle, near);
+    const { sums, differences } = addAndSubtractAll(middle, near);
     multiples.push(...differences.reverse(), middle, ...sums);
   }
   return multiples;
 }
 
 /** The point plus each of the others, and minus each. All share one division, which is the slow part of an addition. */
-function around(point: Affine, others: readonly Affine[]) {
+function addAndSubtractAll(point: Affine, others: readonly Affine[]) {
   const widths = others.map(({ x }) => Fp.sub(x, point.x));
   const inverses = FpInvertBatch(Fp, widths, true);
   const sum = ({ x, y }: Affine, index: number): Affine => {

@@ -11,7 +11,7 @@ import {
   watchRequest,
 } from "../../../../../node/src/stateMachine/etcd/schema.ts";
 import { encode } from "../../../../../node/src/stateMachine/etcd/wire.ts";
-import { bytesOf, noBytes, startingWith } from "../../../../../node/src/store/bytes.ts";
+import { noBytes, prefixInterval, toBytes } from "../../../../../node/src/store/bytes.ts";
 import { streamBody, unaryBody } from "./connection.ts";
 
 export type Operation = "put" | "txn" | "range";
@@ -24,10 +24,10 @@ export const paths = {
 } as const;
 
 const keyCount = 1_000;
-const value = bytesOf("v".repeat(100));
+const value = toBytes("v".repeat(100));
 export const benchPrefix = "bench/";
 export const leasePrefix = "leased/";
-const makeKey = (prefix: string, number: number) => bytesOf(`${prefix}${number}`.padEnd(32, "."));
+const makeKey = (prefix: string, number: number) => toBytes(`${prefix}${number}`.padEnd(32, "."));
 
 /** One body for each key, to be sent in turn. */
 export function encodeBodies(operation: Operation): readonly Buffer[] {
@@ -59,7 +59,7 @@ function encodeMessage(operation: Operation, number: number): Uint8Array {
 }
 
 export function watchBody(prefix: string): Buffer {
-  const { from: key, to: range_end } = startingWith(bytesOf(prefix));
+  const { from: key, to: range_end } = prefixInterval(toBytes(prefix));
   const create_request = create(watchCreateRequest, { key, range_end: range_end ?? noBytes });
   return streamBody(encode(watchRequest, create(watchRequest, { create_request })));
 }

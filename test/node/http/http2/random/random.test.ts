@@ -8,7 +8,7 @@ import { createServer, connect as dial } from "node:net";
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
-import { framed } from "../../../../../node/src/http/etcd/messages.ts";
+import { frameMessage } from "../../../../../node/src/http/etcd/messages.ts";
 import { createTlsIdentity } from "../../../../../node/src/transport/identity.ts";
 import { type Random, randomOf } from "../../../../../scripts/lib/random.ts";
 import { patience, patienceMs } from "../../../../support/patience.ts";
@@ -163,7 +163,7 @@ async function send(
   if (cancelAt !== null) return "cancelled";
   if (checksum !== String(crc32(request))) return "the request did not arrive whole";
   const body = bodyOf(index, call.answerBytes);
-  const expected = kind === "message" ? framed(body) : body;
+  const expected = kind === "message" ? frameMessage(body) : body;
   if (!Buffer.concat(pieces).equals(expected)) return `other bytes: ${received} of ${body.length}`;
   return kind === "http1" || status === "0" ? "whole" : "no trailers";
 }

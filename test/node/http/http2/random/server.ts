@@ -7,7 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { createServer as createSecureServer, type TlsOptions } from "node:tls";
 import { crc32 } from "node:zlib";
-import { framed } from "../../../../../node/src/http/etcd/messages.ts";
+import { frameMessage } from "../../../../../node/src/http/etcd/messages.ts";
 import { openConnection } from "../../../../../node/src/http/http2/connection.ts";
 import { headerOf, literal } from "../../../../../node/src/http/http2/hpack.ts";
 import type { NewCall } from "../../../../../node/src/http/http2/receive.ts";
@@ -107,7 +107,7 @@ function answerByStream(stream: Stream, call: Call, answer: Buffer): void {
     reply(stream, head, { isLast: false });
     if (call.kind === "pieces") sendPieces();
     else {
-      send(stream, framed(answer));
+      send(stream, frameMessage(answer));
       finish(stream, trailers);
     }
   }

@@ -29,9 +29,9 @@ test("a replica is reported gone immediately if it ran here, and after the stop 
     const keepers = new Map([["web/1-0", { report, isGone: () => true, wasHere: () => wasHere }]]);
     return pendingReports(keepers, new Map([["web/1-0", row(its)]]), boot).gone.length;
   };
-  boot.look(heardSince(1));
+  boot.observe(heardSince(1));
   nowMs = 49_999;
-  boot.look(heardSince(1));
+  boot.observe(heardSince(1));
   expect(goneOf({ boot: "a clone" })).toBe(0);
   expect(goneOf({ boot: "a clone" }, true)).toBe(1);
   expect(goneOf({ boot: "a clone", state: "lost" })).toBe(1);
@@ -40,7 +40,7 @@ test("a replica is reported gone immediately if it ran here, and after the stop 
   expect(goneOf({ boot: boot.id })).toBe(1);
 
   // The other boot was heard in between.
-  boot.look(heardSince(9));
+  boot.observe(heardSince(9));
   nowMs += 49_999;
   expect(goneOf({ boot: "a clone" })).toBe(0);
   nowMs += 1;

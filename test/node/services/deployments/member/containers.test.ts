@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { templateHash } from "../../../../../node/src/services/deployments/member/containerConfig.ts";
 import {
   type Container,
+  createContainer,
   listContainers,
-  makeContainer,
   seesFolder,
   type WorkloadHost,
 } from "../../../../../node/src/services/deployments/member/containers.ts";
@@ -49,7 +49,7 @@ const making = {
 test("a container is labelled with its template's hash", async () => {
   const workloadHost = hostOfOne();
   const template = specOf({ command: ["serve"], replicas: 3 });
-  await makeContainer(workloadHost, { ...making, template, image });
+  await createContainer(workloadHost, { ...making, template, image });
   const its = (await listContainers(workloadHost)).get("web/9-0");
   expect(its?.template).toBe(templateHash(specOf({ command: ["serve"] })));
   expect(its?.template).not.toBe(templateHash(specOf({ command: ["serve", "-v"] })));
@@ -68,10 +68,10 @@ test("a template of release e48c7c7e keeps its hash, so that its containers and 
 test("a container is named after its replica and member, unless that name is taken", async () => {
   const wanted = { ...making, template: specOf({}), image };
   const workloadHost = hostOfOne();
-  await makeContainer(workloadHost, wanted);
+  await createContainer(workloadHost, wanted);
   expect(workloadHost.nameOf()).toBe("web-9-0-012345");
   const other = hostOfOne("web-9-0-012345");
-  expect(await makeContainer(other, wanted)).toBe("1");
+  expect(await createContainer(other, wanted)).toBe("1");
   expect(other.nameOf()).toBeUndefined();
 });
 
@@ -82,7 +82,7 @@ test("engine errors are redacted for replicas with sealed variables, and passed 
   };
   const workloadHost = { ...hostOfOne(), engine: { json } } as unknown as WorkloadHost;
   const make = (its: object) =>
-    makeContainer(workloadHost, { ...making, template: specOf(its), image }).catch(
+    createContainer(workloadHost, { ...making, template: specOf(its), image }).catch(
       ({ message }) => message,
     );
   expect(await make({})).toBe("invalid variable: =opensesame");
@@ -102,7 +102,7 @@ test("a container does not see a folder that was removed and recreated", async (
 
 test("a volume that the image declares may not hide part of a named volume, unless it is listed as writable", async () => {
   const make = (path: string, its: object = {}) =>
-    makeContainer(hostOfOne(), {
+    createContainer(hostOfOne(), {
       ...making,
       template: specOf(its),
       image,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { deployments } from "../../../../../node/src/services/deployments/index.ts";
 import type { WorkloadHost } from "../../../../../node/src/services/deployments/member/containers.ts";
-import { createResolver } from "../../../../../node/src/services/deployments/member/daemon.ts";
+import { createImageResolver } from "../../../../../node/src/services/deployments/member/daemon.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
 import { inMemory } from "../../../../../node/src/testing/inMemory.ts";
 
@@ -18,10 +18,10 @@ const made = (generation: number) => {
 
 test("a tag is resolved immediately for a deployment that was removed and recreated", async () => {
   const { at, cluster } = inMemory([deployments]);
-  const images = createResolver(at(deployments, cluster.members[0] ?? "", async () => null));
+  const images = createImageResolver(at(deployments, cluster.members[0] ?? "", async () => null));
   for (const generation of [1, 2]) {
     const its = made(generation);
-    images.look(workloadHost, its);
+    images.update(workloadHost, its);
     await expect
       .poll(() => images.found({ deployments: its, waiting: new Map() }))
       .toEqual({ web: { generation, image: `web@${digest}`, reason: null } });

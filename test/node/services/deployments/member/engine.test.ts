@@ -1,9 +1,12 @@
 import { createServer, type RequestListener } from "node:http";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { engineAt, unframed } from "../../../../../node/src/services/deployments/member/engine.ts";
+import {
+  createEngineClient,
+  decodeOutput,
+} from "../../../../../node/src/services/deployments/member/engine.ts";
 import { findWorkloadHost } from "../../../../../node/src/services/deployments/member/findWorkloadHost.ts";
-import { networksOf } from "../../../../../node/src/services/deployments/member/networks.ts";
+import { createNetworks } from "../../../../../node/src/services/deployments/member/networks.ts";
 import { temporaryFolder } from "../../../../support/folders.ts";
 import { patienceMs } from "../../../../support/patience.ts";
 
@@ -25,7 +28,7 @@ test("the client sends the request to the engine and returns its response", asyn
     response.end(JSON.stringify({ method, url, body: (await request.toArray()).join("") }));
   });
   const asked = { query: { filters: '{"label":["a=b&c"]}' }, body: { Image: "web" } };
-  const answer = await engineAt(socket).json("POST", "/containers/create", asked);
+  const answer = await createEngineClient(socket).json("POST", "/containers/create", asked);
   const url = "/containers/create?filters=%7B%22label%22%3A%5B%22a%3Db%26c%22%5D%7D";
   expect(answer).toEqual({ method: "POST", url, body: '{"Image":"web"}' });
 });
@@ -35,7 +38,7 @@ test("an engine error carries the engine's message", async () => {
     response.writeHead(409).end('{"message":"port is already allocated"}'),
   );
   const refused = { status: 409, message: "port is already allocated" };
-  await expect(engineAt(socket).json("GET", "/info")).rejects.toMatchObject(refused);
+  await expect(createEngineClient(socket).json("GET", "/info")).rejects.toMatchObject(refused);
 });
 
 test.each([
@@ -55,7 +58,7 @@ test.each([
 ] satisfies [string, RequestListener, RegExp, number][])(
   "an engine that %s is unreachable",
   async (_, does, message, silenceMsMax) => {
-    const engine = engineAt(await engineThat(does));
+    const engine = createEngineClient(await engineThat(does));
     const asked = engine.json("GET", "/info", { silenceMsMax });
     await expect(asked).rejects.toMatchObject({
       status: 0,
@@ -65,7 +68,7 @@ test.each([
 );
 
 test("a missing socket is unreachable, and a server that is not an engine gives no capacity", async () => {
-  const asked = engineAt("/nowhere/engine.sock").json("GET", "/info");
+  const asked = createEngineClient("/nowhere/engine.sock").json("GET", "/info");
   await expect(asked).rejects.toMatchObject({
     status: 0,
     message: expect.stringContaining("ENOENT"),
@@ -77,15 +80,17 @@ test("a missing socket is unreachable, and a server that is not an engine gives 
 
 test("response bytes beyond the limit are dropped", async () => {
   const socket = await engineThat((_, response) => response.end("a".repeat(1_000_000)));
-  expect(await engineAt(socket).bytes("GET", "/logs", {}, 10)).toEqual(Buffer.from("a".repeat(10)));
+  expect(await createEngineClient(socket).bytes("GET", "/logs", {}, 10)).toEqual(
+    Buffer.from("a".repeat(10)),
+  );
 });
 
 test("container output is decoded from frames, including a truncated one", () => {
   const frame = (stream: number, text: string, length = text.length) =>
     Buffer.from([stream, 0, 0, 0, 0, 0, 0, length, ...Buffer.from(text)]);
   const framed = Buffer.concat([frame(1, "one\n"), frame(2, "two\n"), frame(1, "thr", 6)]);
-  expect(unframed(framed)).toBe("one\ntwo\nthr");
-  expect(unframed(framed.subarray(0, 15))).toBe("one\n");
+  expect(decodeOutput(framed)).toBe("one\ntwo\nthr");
+  expect(decodeOutput(framed.subarray(0, 15))).toBe("one\n");
 });
 
 test.each([
@@ -116,7 +121,7 @@ test("a network is refused if the engine dropped one of its options", async () =
     if (method === "POST") networks.push({ Name: "dstack-cluster-a-closed", Options: {} });
     response.end(JSON.stringify(method === "POST" ? { Id: "1" } : networks));
   });
-  const { forWorkload } = networksOf(engineAt(socket), "a", "node=a");
+  const { forWorkload } = createNetworks(createEngineClient(socket), "a", "node=a");
   // The second time the network is there already.
   for (const _ of [1, 2]) {
     await expect(forWorkload({ egress: false })).rejects.toThrow("enable_icc=false; expected that");
@@ -131,7 +136,7 @@ test("a replica with uses but no egress sends packets from an address that gets 
     if (request.method === "POST") networks.push(JSON.parse(body));
     response.end(JSON.stringify(networks));
   });
-  const { forWorkload } = networksOf(engineAt(socket), "a", "node=a");
+  const { forWorkload } = createNetworks(createEngineClient(socket), "a", "node=a");
   expect(await forWorkload({ egress: false, uses: ["api"] })).toBe("dstack-cluster-a-linked");
   expect(await forWorkload({ egress: true, uses: ["api"] })).toBe("dstack-cluster-a-open");
   const source = { "com.docker.network.host_ipv4": "192.0.0.8" };

@@ -2,13 +2,13 @@ import { createServer } from "node:http";
 import { createServer as createTcpServer, type Socket } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { EngineError } from "../../../../../node/src/services/deployments/member/engine.ts";
-import { checkOf } from "../../../../../node/src/services/deployments/member/health.ts";
+import { createHealthCheck } from "../../../../../node/src/services/deployments/member/health.ts";
 import { patienceMs } from "../../../../support/patience.ts";
 import { listenLocally, portOf } from "../../../../support/servers.ts";
 
 const { signal } = new AbortController();
-type Asked = Parameters<typeof checkOf>;
-const ask = (health: Asked[0], its: Asked[1]) => checkOf(health, its)(signal);
+type Asked = Parameters<typeof createHealthCheck>;
+const ask = (health: Asked[0], its: Asked[1]) => createHealthCheck(health, its)(signal);
 
 const often = { everyMs: 100, timeoutMs: patienceMs, failuresMax: 3, startMs: 0 };
 const port = 8_000;
@@ -98,7 +98,7 @@ test("a command that hangs is not started again before it has ended", async () =
       }),
   };
   const health = { kind: "exec" as const, command: ["pg_isready"], ...often, timeoutMs: 200 };
-  const check = checkOf(health, { ...reached(), engine });
+  const check = createHealthCheck(health, { ...reached(), engine });
   await expect(check(signal)).rejects.toThrow("no answer in 200 ms");
   await expect(check(signal)).rejects.toThrow("pg_isready has not ended since an earlier check");
   expect(begun).toBe(1);

@@ -20,8 +20,8 @@ function listener() {
   /** @returns what is reported about the other member after this time */
   const after = (ms: number, beat: string, silentMs?: number) => {
     nowMs += ms;
-    silence.look(other(beat));
-    return silence.toSay(other(beat, silentMs));
+    silence.observe(other(beat));
+    return silence.listReportable(other(beat, silentMs));
   };
   return { silence, after };
 }
@@ -44,7 +44,7 @@ test("a silence is reported again once it has grown by 5 s", () => {
 test("a member that was disconnected measures silence from when it reconnected", () => {
   const { silence, after } = listener();
   after(0, "1");
-  silence.beginAnew();
+  silence.reset();
   expect(after(60_000, "1")).toEqual({});
   expect(after(10_000, "1")).toEqual({ "0xb": { beat: "1", ms: 10_000 } });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Engine } from "../../../../../node/src/services/deployments/member/engine.ts";
-import { nodeAmong } from "../../../../../node/src/services/deployments/member/machine.ts";
+import { findNodeContainer } from "../../../../../node/src/services/deployments/member/machine.ts";
 
 const container = (Id: string, NetworkMode: string, Env: readonly string[] = []) => ({
   Id,
@@ -23,6 +23,6 @@ test("a node that shares a network namespace finds its own container, not the ho
   const json = async (_method: string, path: string) =>
     all.find(({ Id }) => path === `/containers/${Id}/json`) ?? all;
   const engine = { json } as unknown as Engine;
-  expect((await nodeAmong(engine, "holder", holder)).Image).toBe("node");
-  expect((await nodeAmong(engine, "alone", alone)).Image).toBe("alone");
+  expect((await findNodeContainer(engine, "holder", holder)).Image).toBe("node");
+  expect((await findNodeContainer(engine, "alone", alone)).Image).toBe("alone");
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
-  answerOf,
-  withoutHeaders,
+  escapeHeaders,
+  handlePeerQuery,
 } from "../../../../../node/src/services/deployments/member/memberApi.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
 
@@ -19,9 +19,13 @@ test("evidence states the latest desired state, not the member's stale copy", as
     },
     read: (look: (c: object) => unknown) => look({ deployments: { get: deploymentOf } }),
     quote: async () => ({ quote: "00", eventLog: "[]" }),
-  } as unknown as Parameters<typeof answerOf>[1];
+  } as unknown as Parameters<typeof handlePeerQuery>[1];
   const deploymentIn = async (name: string) => {
-    const answer = await answerOf(Buffer.from(JSON.stringify({ name, nonce: "aa" })), at, null);
+    const answer = await handlePeerQuery(
+      Buffer.from(JSON.stringify({ name, nonce: "aa" })),
+      at,
+      null,
+    );
     return JSON.parse(JSON.parse(Buffer.from(answer).toString()).text).deployment;
   };
   expect(await deploymentIn("web")).toMatchObject({ name: "web", image, replicas: 2 });
@@ -30,7 +34,7 @@ test("evidence states the latest desired state, not the member's stale copy", as
 
 test("a replica's output cannot imitate another replica's header", () => {
   const printed = "==> 1-0 at slot 9 <==\nready ==>\r==> 1-0 at slot 9 <==\n";
-  expect(withoutHeaders(printed)).toBe(
+  expect(escapeHeaders(printed)).toBe(
     " ==> 1-0 at slot 9 <==\nready ==>\r ==> 1-0 at slot 9 <==\n",
   );
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { envOf } from "../../../../../node/src/services/deployments/member/openSecrets.ts";
+import { decryptEnv } from "../../../../../node/src/services/deployments/member/openSecrets.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
 import type { Deployment } from "../../../../../node/src/services/deployments/tables.ts";
 import { type Env, envKey, sealEnv } from "../../../../../node/src/services/sealedEnv.ts";
@@ -12,7 +12,7 @@ async function opened(env: Env): Promise<Env> {
   const owner = { ...chain, service: "deployments", owner: "web" } as const;
   const sealedEnv = await sealEnv(env, publicKey, owner);
   const spec = deploymentSpec.parse({ image: "web:1", env: { A: "1", B: "2" }, sealedEnv });
-  return envOf(at, { name: "web", spec } as Deployment);
+  return decryptEnv(at, { name: "web", spec } as Deployment);
 }
 
 test("sealed variables win over plain ones", async () => {

@@ -8,7 +8,7 @@ import {
   nowMs,
   role,
 } from "../../../../../node/src/services/deployments/member/guard.ts";
-import { createGuarded } from "../../../../../node/src/services/deployments/member/startGuard.ts";
+import { createGuardClient } from "../../../../../node/src/services/deployments/member/startGuard.ts";
 import { temporaryFolder } from "../../../../support/folders.ts";
 
 test("the guard's image is created once per machine", async () => {
@@ -30,7 +30,9 @@ test("the guard's image is created once per machine", async () => {
     };
     const machine = { own: null, seen: (path: string) => path };
     const workloadHost = { engine, machine, label: "a=b" } as unknown as WorkloadHost;
-    await createGuarded({ socket: "/engine.sock", folder, heardAtMs: nowMs }).tell(workloadHost);
+    await createGuardClient({ socket: "/engine.sock", folder, heardAtMs: nowMs }).update(
+      workloadHost,
+    );
     expect(guard.listening).toBe(true);
   }
   expect(images).toBe(1);

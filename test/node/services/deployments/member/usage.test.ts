@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { usageIn } from "../../../../../node/src/services/deployments/member/usage.ts";
+import { parseUsage } from "../../../../../node/src/services/deployments/member/usage.ts";
 
 const samples = {
   preread: "2026-01-01T00:00:00Z",
@@ -10,9 +10,9 @@ const samples = {
 
 test("usage is CPU time per elapsed time, and memory without cached files", () => {
   const memory = { usage: 30 * 2 ** 20, stats: { inactive_file: 10 * 2 ** 20 } };
-  expect(usageIn({ ...samples, memory_stats: memory })).toEqual({ cpu: 0.25, memoryMb: 20 });
+  expect(parseUsage({ ...samples, memory_stats: memory })).toEqual({ cpu: 0.25, memoryMb: 20 });
 });
 
 test("a container that has exited has no usage", () => {
-  expect(usageIn({ ...samples, memory_stats: {} })).toBeNull();
+  expect(parseUsage({ ...samples, memory_stats: {} })).toBeNull();
 });

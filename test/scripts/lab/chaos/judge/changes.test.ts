@@ -7,7 +7,7 @@ const wrongIn = (...watches: readonly (readonly (readonly Event[])[])[]) => {
   const changes = createChanges();
   watches.forEach((answers, nth) => {
     const follower = changes.follow(`watch ${nth}`, 1);
-    for (const events of answers) follower.take(events, 0);
+    for (const events of answers) follower.addEvents(events, 0);
   });
   return changes.wrong;
 };

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
-  disordersIn,
-  overlapsIn,
-  type Placed,
+  findOrderViolations,
+  findOverlaps,
+  type OrderedOperation,
 } from "../../../../../scripts/lab/chaos/judge/counterHistory.ts";
 import {
   type CounterOperation,
@@ -14,7 +14,7 @@ import { checkLinearizable } from "../../../../../scripts/lab/chaos/judge/linear
 const never = Number.POSITIVE_INFINITY;
 
 test("an increment without a response may take effect at any time after its call", () => {
-  const unknown: Placed = {
+  const unknown: OrderedOperation = {
     id: 1,
     kind: "increment",
     before: 0,
@@ -22,10 +22,17 @@ test("an increment without a response may take effect at any time after its call
     invoked: 5,
     returned: never,
   };
-  const early: Placed = { id: 2, kind: "read", before: 3, after: 3, invoked: 1, returned: 4 };
-  expect(disordersIn([unknown, early])).toEqual([{ earlier: early, later: unknown }]);
+  const early: OrderedOperation = {
+    id: 2,
+    kind: "read",
+    before: 3,
+    after: 3,
+    invoked: 1,
+    returned: 4,
+  };
+  expect(findOrderViolations([unknown, early])).toEqual([{ earlier: early, later: unknown }]);
   const beside = { ...early, returned: 6 };
-  expect(disordersIn([unknown, beside])).toEqual([]);
+  expect(findOrderViolations([unknown, beside])).toEqual([]);
 });
 
 /**
@@ -48,7 +55,7 @@ const history = fc
     const values = [0];
     for (const order of increments.keys()) values.push((values.at(-1) ?? 0) + 2 ** order);
     let next = 0;
-    return calls.map(({ isRead, from, length, sees, answered }, id): Placed => {
+    return calls.map(({ isRead, from, length, sees, answered }, id): OrderedOperation => {
       const invoked = from + id / 100;
       const ended = from + length + id / 100 + 0.005;
       if (isRead) {
@@ -63,7 +70,13 @@ const history = fc
   });
 
 /** The input for the general search: an increment by its amount. All calls are answered in the end. */
-function operationOf({ kind, before, after, invoked, returned }: Placed): CounterOperation {
+function operationOf({
+  kind,
+  before,
+  after,
+  invoked,
+  returned,
+}: OrderedOperation): CounterOperation {
   // If the log has it, it did happen, so it counts as answered late.
   const ended = returned === never ? 1_000 + invoked : returned;
   return kind === "read"
@@ -75,14 +88,14 @@ test("the counter check agrees with the general linearizability search", () => {
   fc.assert(
     fc.property(history, (placed) => {
       const { linearizable } = checkLinearizable(counterModel, placed.map(operationOf));
-      return (disordersIn(placed).length === 0) === linearizable;
+      return (findOrderViolations(placed).length === 0) === linearizable;
     }),
     { numRuns: 3_000 },
   );
 });
 
 test("overlapping increments are detected, and adjacent ones are accepted", () => {
-  const step = (id: number, before: number, after: number): Placed => ({
+  const step = (id: number, before: number, after: number): OrderedOperation => ({
     id,
     kind: "increment",
     before,
@@ -90,6 +103,6 @@ test("overlapping increments are detected, and adjacent ones are accepted", () =
     invoked: id,
     returned: id + 0.5,
   });
-  expect(overlapsIn([step(1, 0, 2), step(2, 2, 5)])).toEqual([]);
-  expect(overlapsIn([step(1, 0, 2), step(2, 1, 5)])).toHaveLength(1);
+  expect(findOverlaps([step(1, 0, 2), step(2, 2, 5)])).toEqual([]);
+  expect(findOverlaps([step(1, 0, 2), step(2, 1, 5)])).toHaveLength(1);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
-  availabilityOf,
-  deploymentFaults,
+  checkDeployment,
+  describeAvailability,
 } from "../../../../../scripts/lab/chaos/judge/deploymentHistory.ts";
 import { judge } from "../../../../../scripts/lab/chaos/judge/judge.ts";
 import { good } from "./history.ts";
@@ -10,23 +10,23 @@ const requests = [true, true, false, true].map((answered, atNs) => ({ atNs, answ
 const deployment = { wanted: 2, running: 2, left: [], unasked: [], requests };
 
 test("an extra replica, a missing replica and leftover containers are violations", () => {
-  expect(deploymentFaults(deployment)).toEqual({ violations: [], unknown: [] });
+  expect(checkDeployment(deployment)).toEqual({ violations: [], unknown: [] });
   const broken = { ...deployment, running: 3, left: ["shop/1-0 abc"] };
   expect(judge({ ...good, deployment: broken }).findings.map(({ text }) => text)).toEqual([
     "3 of it run in the end, not 2",
     "shop/1-0 abc was left behind",
   ]);
-  expect(deploymentFaults({ ...deployment, running: 1 }).violations).toHaveLength(1);
+  expect(checkDeployment({ ...deployment, running: 1 }).violations).toHaveLength(1);
 });
 
 test("a deployment or removal that no member accepted is reported as unknown", () => {
   const unasked = ["deployment", "removal"] as const;
-  expect(deploymentFaults({ ...deployment, running: 0, left: ["shop/1-0"], unasked })).toEqual({
+  expect(checkDeployment({ ...deployment, running: 0, left: ["shop/1-0"], unasked })).toEqual({
     violations: [],
     unknown: ["no member took the deployment", "no member took the removal"],
   });
 });
 
 test("a deployment's availability is the share of requests that some replica answered", () => {
-  expect(availabilityOf(deployment)).toBe("a deployment answered 3 of 4 requests (75.00 %)");
+  expect(describeAvailability(deployment)).toBe("a deployment answered 3 of 4 requests (75.00 %)");
 });

@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
-import { flagFaults } from "../../../../../scripts/lab/chaos/judge/flagHistory.ts";
+import { findFlagViolations } from "../../../../../scripts/lab/chaos/judge/flagHistory.ts";
 
 const change = (version: number, invoked: number, returned: number, flag = "a") => {
   return { flag, version, invoked, returned };
 };
 
 test("concurrent changes may take effect in any order", () => {
-  expect(flagFaults([change(2, 0, 9), change(1, 1, 8), change(1, 0, 1, "b")])).toEqual([]);
+  expect(findFlagViolations([change(2, 0, 9), change(1, 1, 8), change(1, 0, 1, "b")])).toEqual([]);
 });
 
 test("a duplicate or decreasing version is a violation", () => {
-  expect(flagFaults([change(1, 0, 1), change(1, 2, 3)])).toEqual(["a got version 1 twice"]);
+  expect(findFlagViolations([change(1, 0, 1), change(1, 2, 3)])).toEqual(["a got version 1 twice"]);
   const back = ["a had version 2 before 1 was asked for"];
-  expect(flagFaults([change(2, 0, 1), change(1, 2, 3)])).toEqual(back);
+  expect(findFlagViolations([change(2, 0, 1), change(1, 2, 3)])).toEqual(back);
 });

@@ -1,8 +1,8 @@
 /** A small run, written by hand: the evidence from a correct cluster, which tests then modify. */
 import type { Operation } from "../../../../../scripts/lab/chaos/history.ts";
 import type { Evidence } from "../../../../../scripts/lab/chaos/judge/evidence.ts";
-import type { JobBooks } from "../../../../../scripts/lab/chaos/judge/jobHistory.ts";
-import type { Strike } from "../../../../../scripts/lab/chaos/nemesis.ts";
+import type { JobRecords } from "../../../../../scripts/lab/chaos/judge/jobHistory.ts";
+import type { FaultRecord } from "../../../../../scripts/lab/chaos/nemesis.ts";
 import type { LogEntry } from "../../../../../scripts/lab/chaos/observe/logs.ts";
 
 const ms = 1e6;
@@ -42,7 +42,7 @@ export function entry(index: number, given: Partial<LogEntry>): LogEntry {
   return { index, term: 1, kind, hash: `hash-${index}`, count: null, ...given };
 }
 
-export function strike(given: Partial<Strike>): Strike {
+export function strike(given: Partial<FaultRecord>): FaultRecord {
   return {
     number: 1,
     name: "kill",
@@ -65,7 +65,7 @@ export function strike(given: Partial<Strike>): Strike {
 const checkpoint = { index: 4, logRoot: "0x11", stateHash: "0x22" };
 const final = { appliedIndex: 6, value: 35, checkpoint };
 
-export const emptyBooks: JobBooks = {
+export const emptyBooks: JobRecords = {
   chainNow: 0,
   nowMs: 0,
   totals: null,

@@ -3,17 +3,17 @@ import type { Happening, Job } from "../../../../../node/src/services/jobs/schem
 import { noTotals } from "../../../../../node/src/services/jobs/totals.ts";
 import type { Change, Worker } from "../../../../../node/src/services/workers/schema.ts";
 import {
-  bookFaults,
-  fenceFaults,
-  type Holding,
-  type JobBooks,
+  checkJobEndings,
+  checkJobTotals,
+  findFenceViolations,
+  type JobClaim,
   type JobHistory,
-  lostJobs,
+  type JobRecords,
 } from "../../../../../scripts/lab/chaos/judge/jobHistory.ts";
 import { emptyBooks } from "./history.ts";
 
 const [creator, worker] = ["0xc1", "0xa1"];
-const claim = (fence: number, invoked: number, job = "j1"): Holding => {
+const claim = (fence: number, invoked: number, job = "j1"): JobClaim => {
   return { job, fence, invoked, returned: invoked + 1 };
 };
 const row = (from: string | null, to: string, event: string) =>
@@ -22,7 +22,7 @@ const job = (given: Partial<Job>) =>
   ({ id: "j1", creator, worker, endsAt: 20, leaseEndsMs: null, events: 2, ...given }) as Job;
 
 /** One finished job, and one that waits. */
-const books: JobBooks = {
+const books: JobRecords = {
   ...emptyBooks,
   chainNow: 10,
   nowMs: 10_000,
@@ -50,7 +50,7 @@ const good: JobHistory = {
   books,
 };
 
-const withBooks = (given: Partial<JobBooks>): JobHistory => {
+const withBooks = (given: Partial<JobRecords>): JobHistory => {
   return { ...good, books: { ...books, ...given } };
 };
 const withRow = (id: string, its: Happening) =>
@@ -59,62 +59,62 @@ const withRow = (id: string, its: Happening) =>
 const nothing = { violations: [], unknown: [] };
 
 test("a correct job history passes all checks", () => {
-  expect(lostJobs(good)).toEqual(nothing);
-  expect(bookFaults(good)).toEqual(nothing);
-  expect(fenceFaults(good)).toEqual([]);
+  expect(checkJobEndings(good)).toEqual(nothing);
+  expect(checkJobTotals(good)).toEqual(nothing);
+  expect(findFenceViolations(good)).toEqual([]);
 });
 
 test("a lost job or a changed final status is a violation", () => {
   const lost = { ...good, created: [{ id: "j3", creator }] };
-  expect(lostJobs(lost).violations).toEqual(["j3 was taken from 0xc1, and is not there"]);
+  expect(checkJobEndings(lost).violations).toEqual(["j3 was taken from 0xc1, and is not there"]);
   const other = { ...good, endings: [{ id: "j1", status: "failed" }] };
-  expect(lostJobs(other).violations).toEqual(["j1 was failed, and is confirmed"]);
+  expect(checkJobEndings(other).violations).toEqual(["j1 was failed, and is confirmed"]);
 });
 
 test("a job that ends twice or has gaps in its history is a violation", () => {
   const twice = withRow("j1/000001", row(null, "running", "claimed"));
   const ended = withRow("j1/000001", row(null, "confirmed", "confirmed"));
-  expect(lostJobs(twice).violations).toEqual([]);
-  expect(lostJobs(ended).violations).toEqual([
+  expect(checkJobEndings(twice).violations).toEqual([]);
+  expect(checkJobEndings(ended).violations).toEqual([
     "j1 has gaps in its history of 2 rows",
     "j1 is confirmed, and ended 2 times",
   ]);
 });
 
 test("a job past its deadline or a claim past its lease is a violation", () => {
-  expect(lostJobs(withBooks({ chainNow: 20 })).violations).toEqual([
+  expect(checkJobEndings(withBooks({ chainNow: 20 })).violations).toEqual([
     "j2 is open still: its time was over at 20",
   ]);
   const silent = job({ id: "j2", status: "open", events: 1, leaseEndsMs: 9_000 });
   const jobs = new Map([...books.jobs, ["j2", silent]]);
-  expect(lostJobs(withBooks({ jobs })).violations).toHaveLength(1);
+  expect(checkJobEndings(withBooks({ jobs })).violations).toHaveLength(1);
 });
 
 test("the job checks are unknown if no node returns its records", () => {
   const silent = { ...good, books: { unseen: "node1: client.timeout" } };
-  const unknown = ["no node said what it holds of jobs (node1: client.timeout)"];
-  expect(lostJobs(silent)).toEqual({ violations: [], unknown });
-  expect(bookFaults(silent)).toEqual({ violations: [], unknown });
+  const unknown = ["no node returned its job records (node1: client.timeout)"];
+  expect(checkJobEndings(silent)).toEqual({ violations: [], unknown });
+  expect(checkJobTotals(silent)).toEqual({ violations: [], unknown });
 });
 
 test("fences must increase, and only a result under the latest fence counts", () => {
-  expect(fenceFaults({ ...good, claims: [claim(7, 0), claim(6, 5)], submissions: [] })).toEqual([
-    "j1 had version 7 before 6 was asked for",
-  ]);
+  expect(
+    findFenceViolations({ ...good, claims: [claim(7, 0), claim(6, 5)], submissions: [] }),
+  ).toEqual(["j1 had version 7 before 6 was asked for"]);
   const late = { ...good, claims: [claim(7, 0), claim(9, 2)], submissions: [claim(7, 5)] };
-  expect(fenceFaults(late)).toEqual(["j1 was submitted under 7, after 9 was given"]);
+  expect(findFenceViolations(late)).toEqual(["j1 was submitted under 7, after 9 was given"]);
   const twice = { ...good, submissions: [claim(7, 2), claim(7, 5)] };
-  expect(fenceFaults(twice)).toEqual(["j1 was submitted under 7 and 7"]);
+  expect(findFenceViolations(twice)).toEqual(["j1 was submitted under 7 and 7"]);
 });
 
 test("reputation, completed jobs and totals must match the histories", () => {
   const its = { address: worker, reputation: 540, jobsCompleted: 2 } as Worker;
-  expect(bookFaults(withBooks({ workers: new Map([[worker, its]]) })).violations).toEqual([
+  expect(checkJobTotals(withBooks({ workers: new Map([[worker, its]]) })).violations).toEqual([
     "0xa1 has the reputation 540, by its history 520",
     "0xa1 is said to have done 2 jobs, and did 1",
   ]);
   expect(
-    bookFaults(withBooks({ totals: { ...noTotals, jobs: 2, attempts: 1 } })).violations,
+    checkJobTotals(withBooks({ totals: { ...noTotals, jobs: 2, attempts: 1 } })).violations,
   ).toEqual([
     "the totals say undefined for confirmed, the history 1",
     "the totals say undefined for open, the history 1",

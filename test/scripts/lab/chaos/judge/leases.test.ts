@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Change } from "../../../../../scripts/lab/chaos/judge/changes.ts";
-import { brokenLeases } from "../../../../../scripts/lab/chaos/judge/leases.ts";
+import { findLeaseViolations } from "../../../../../scripts/lab/chaos/judge/leases.ts";
 
 const gone = (...keys: readonly string[]): readonly Change[] =>
   keys.map((key) => ({ key, value: null }));
@@ -8,7 +8,7 @@ const lease = { name: "lease 1", keys: ["a", "b"], keptUntil: 100 };
 /** @param ends for each revision: when the watch reported it, and the deleted keys */
 const broken = (ends: readonly (readonly [at: number, changes: readonly Change[]])[]) => {
   const observed = new Map(ends.map(([at, changes], nth) => [nth + 2, { at, changes }]));
-  return brokenLeases([lease], { observed }, 200);
+  return findLeaseViolations([lease], { observed }, 200);
 };
 
 test("a lease whose keys are all deleted at once and on time passes", () => {

@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import type { Change } from "../../../../../scripts/lab/chaos/judge/changes.ts";
 import {
-  faultsIn,
-  type Held,
+  findStoreViolations,
+  type StoredKey,
   type StoreHistory,
   type StoreOperation,
   type Transaction,
 } from "../../../../../scripts/lab/chaos/judge/storeHistory.ts";
 
 const put = (key: string, value: string): Change => ({ key, value });
-const held = (key: string, value: string, modRevision: number): Held => ({
+const held = (key: string, value: string, modRevision: number): StoredKey => ({
   key,
   value,
   modRevision,
@@ -67,12 +67,12 @@ const telling = (revision: number, changes: readonly Change[]) => ({
 });
 
 test("a linearizable history of transactions has no violations", () => {
-  expect(faultsIn(good)).toEqual([]);
+  expect(findStoreViolations(good)).toEqual([]);
 });
 
 test("a response older than an earlier acknowledged write is a violation", () => {
   const stale = { revision: 1, succeeded: true, held: [] };
-  const wrong = faultsIn({
+  const wrong = findStoreViolations({
     ...answering(reading, stale),
     observed: new Map([...telling(1, []).observed]),
   });
@@ -80,37 +80,41 @@ test("a response older than an earlier acknowledged write is a violation", () =>
 });
 
 test("an ignored guard is detected in responses and in writes", () => {
-  expect(faultsIn(answering(reading, { succeeded: true }))).toEqual([
+  expect(findStoreViolations(answering(reading, { succeeded: true }))).toEqual([
     "reading was told yes against its guard, at 4",
   ]);
   const blind = { ...second, input: { ...second.input, guard: { key: "k/b", modRevision: 0 } } };
-  expect(faultsIn({ ...good, operations: [first, blind, reading] })).toEqual([
+  expect(findStoreViolations({ ...good, operations: [first, blind, reading] })).toEqual([
     expect.stringMatching(/^second left .* at 3, after /),
   ]);
 });
 
 test("a partly applied transaction is a violation", () => {
-  expect(faultsIn(telling(3, [put("k/a", "second")]))).toContainEqual(
+  expect(findStoreViolations(telling(3, [put("k/a", "second")]))).toContainEqual(
     expect.stringMatching(/^second left /),
   );
 });
 
 test("a write that is duplicated, was rejected or was never requested is a violation", () => {
-  expect(faultsIn(telling(5, [put("k/a", "second")]))).toEqual(["second wrote 3, and 5 again"]);
-  expect(faultsIn(telling(5, [put("k/a", "never")]))).toEqual([
+  expect(findStoreViolations(telling(5, [put("k/a", "second")]))).toEqual([
+    "second wrote 3, and 5 again",
+  ]);
+  expect(findStoreViolations(telling(5, [put("k/a", "never")]))).toEqual([
     "never was refused for good, but wrote revision 5",
   ]);
-  expect(faultsIn(telling(5, [put("k/a", "who")]))).toEqual(["nobody asked for who at 5"]);
-  expect(faultsIn(telling(5, [{ key: "k/a", value: null }]))).toEqual([
+  expect(findStoreViolations(telling(5, [put("k/a", "who")]))).toEqual([
+    "nobody asked for who at 5",
+  ]);
+  expect(findStoreViolations(telling(5, [{ key: "k/a", value: null }]))).toEqual([
     "nobody asked for the deletions at 5",
   ]);
 });
 
 test("an acknowledged write that no watch reports is a violation", () => {
-  expect(faultsIn(telling(2, [put("counter", "1")]))).toContain(
+  expect(findStoreViolations(telling(2, [put("counter", "1")]))).toContain(
     "first was told yes at 2: the watches say otherwise",
   );
-  expect(faultsIn(answering(first, { revision: 9 }))).toContain(
-    "no watch told the revision that first was answered with",
+  expect(findStoreViolations(answering(first, { revision: 9 }))).toContain(
+    "no watch reported the revision that first was answered with",
   );
 });

@@ -2,7 +2,10 @@
 import { expect, test } from "vitest";
 import type { Evidence } from "../../../../../scripts/lab/chaos/judge/evidence.ts";
 import { judge } from "../../../../../scripts/lab/chaos/judge/judge.ts";
-import { describeJudgement, verdictOf } from "../../../../../scripts/lab/chaos/report/summary.ts";
+import {
+  decideVerdict,
+  describeJudgement,
+} from "../../../../../scripts/lab/chaos/report/summary.ts";
 import { good, increment, read, strike } from "./history.ts";
 
 const timeout = { unseen: "client.timeout" };
@@ -18,7 +21,7 @@ test("an unreachable node is reported as unknown, with the reason", () => {
   const [first, ...others] = good.finals;
   if (first === undefined) throw new Error("there are three");
   expect(unknownIn({ finals: [{ node: "node1", ...timeout }, ...others] })).toEqual([
-    "states equal: node1 could not be asked what it holds (client.timeout)",
+    "states equal: node1 did not report its state (client.timeout)",
   ]);
   expect(unknownIn({ finals: [{ ...first, checkpoint: null }, ...others] })).toEqual([
     "states equal: node1: checkpoint none; node2: 4 log 0x11 state 0x22: these cannot be compared",
@@ -71,11 +74,11 @@ test("revisions that the watches did not receive are unknown, not violations", (
   const lease = { name: "lease 1", keys: ["a"], keptUntil: 5 };
   const store = { ...good.store, operations: [answered], leases: [lease] };
   expect(judge({ ...good, store }).findings).toHaveLength(2);
-  const untold = "the watch of node2 was told up to revision 0 of 9";
+  const untold = "the watch of node2 received events up to revision 0 of 9";
   expect(unknownIn({ store: { ...store, untold } })).toEqual([
-    `transactions linearizable: 1 of the transactions, after revision 0, which no watch told: ${untold}`,
+    `transactions linearizable: 1 of the transactions, after revision 0, which no watch reported: ${untold}`,
     `watches tell each revision once: ${untold}`,
-    `leases keep their time, and end at once: the end of 1 of the leases, which no watch told: ${untold}`,
+    `leases keep their time, and end at once: the end of 1 of the leases, which no watch reported: ${untold}`,
   ]);
 });
 
@@ -90,7 +93,7 @@ test("delays on an overloaded machine are unknown, not violations", () => {
   const why =
     "the machine was too busy to tell: meanwhile chaos itself waited 80 % of the time for a processor";
   expect(unknownIn({ ...run, processor: spans(0.8) })).toEqual([
-    "each write at most once: what entries from 7 on did: the cluster was not well in the end",
+    "each write at most once: what entries from 7 on did: the cluster was unhealthy at the end",
     `writes go on where promised: fault 1, kill: no write for 10.0 s; ${why}`,
     `well again after each fault: after kill: node1 does not answer; ${why}`,
   ]);
@@ -111,13 +114,13 @@ test("the mandate check is unknown if the chain is unreachable", () => {
 
 test("an unknown result is reported as neither passed nor failed", () => {
   const judgement = judge({ ...good, mandates: timeout });
-  expect(verdictOf(judgement)).toBe("unknown");
+  expect(decideVerdict(judgement)).toBe("unknown");
   const lines = describeJudgement(judgement);
   expect(lines.filter((line) => line.startsWith("  NOT KNOWN"))).toHaveLength(1);
   expect(lines.join("\n")).not.toMatch(/VIOLATED|FAILED|PASSED/);
-  expect(verdictOf(judge(good))).toBe("passed");
+  expect(decideVerdict(judge(good))).toBe("passed");
   const wrong = read(2_000, [95, 99], { kind: "local-read", value: 1, index: 3 });
   const both = judge({ ...good, mandates: timeout, operations: [...good.operations, wrong] });
-  expect(verdictOf(both)).toBe("failed");
+  expect(decideVerdict(both)).toBe("failed");
   expect(describeJudgement(both).join("\n")).toMatch(/VIOLATED.*FAILED:.*Not everything/s);
 });

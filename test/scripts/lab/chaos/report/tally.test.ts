@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import {
+  computeSpread,
+  countPerSecond,
   longestGap,
-  perSecond,
-  recoveriesOf,
-  serviceOf,
-  spreadOf,
+  measureAvailability,
+  measureRecoveries,
 } from "../../../../../scripts/lab/chaos/report/tally.ts";
 import { increment, read, strike } from "../judge/history.ts";
 
@@ -25,12 +25,12 @@ const killed = strike({
 });
 
 test("operations are counted in the second in which they ended", () => {
-  expect(perSecond(operations, 3 * second * 1e6)).toEqual([
+  expect(countPerSecond(operations, 3 * second * 1e6)).toEqual([
     { writes: 1, reads: 1, failed: 0, unknown: 0 },
     { writes: 0, reads: 0, failed: 0, unknown: 1 },
     { writes: 2, reads: 0, failed: 0, unknown: 0 },
   ]);
-  expect(serviceOf(operations, 3e9)).toEqual({
+  expect(measureAvailability(operations, 3e9)).toEqual({
     writesAcknowledged: 3,
     runSeconds: 3,
     servedSeconds: 2,
@@ -39,24 +39,24 @@ test("operations are counted in the second in which they ended", () => {
 });
 
 test("recovery time runs from the fault to the first later write at an unaffected node", () => {
-  expect(recoveriesOf(operations, [killed])).toEqual([
+  expect(measureRecoveries(operations, [killed])).toEqual([
     { name: "kill", fromStartMs: 1_500, fromHealMs: 150, silentMs: 1_500, wellMs: 300 },
   ]);
 });
 
 test("a write that was sent before the fault does not count as recovery", () => {
   const early = increment(9, [900, 1_050], { value: 1, index: 3, node: 1 });
-  const [recovery] = recoveriesOf([early], [killed]);
+  const [recovery] = measureRecoveries([early], [killed]);
   expect(recovery).toMatchObject({ fromStartMs: null, fromHealMs: null });
 });
 
 test("a skipped fault has no recovery time", () => {
-  expect(recoveriesOf(operations, [{ ...killed, skipped: "it needs root" }])).toEqual([]);
+  expect(measureRecoveries(operations, [{ ...killed, skipped: "it needs root" }])).toEqual([]);
 });
 
 test("spreads give the minimum, median and maximum, and the longest gap is found", () => {
-  expect(spreadOf([3, null, 1, 2])).toEqual({ min: 1, median: 2, max: 3 });
-  expect(spreadOf([1, 4])).toEqual({ min: 1, median: 2.5, max: 4 });
-  expect(spreadOf([null])).toBeNull();
+  expect(computeSpread([3, null, 1, 2])).toEqual({ min: 1, median: 2, max: 3 });
+  expect(computeSpread([1, 4])).toEqual({ min: 1, median: 2.5, max: 4 });
+  expect(computeSpread([null])).toBeNull();
   expect(longestGap([0, 3, 4])).toBe(3);
 });

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
-  after,
-  beginning,
   calmMs,
-  fateOfJobs,
+  chooseJobAction,
+  initialState,
+  nextState,
   type Policy,
   type Readings,
   type State,
@@ -24,7 +24,7 @@ test.each([
   ["it is not the time", {}, { hours: { from: 22, to: 7 } }, "from 22 to 7"],
   ["it is not the time yet", {}, { hours: { from: 13, to: 20 } }, "from 13 to 20"],
 ])("a device stops at once when %s, and reports why", (_, readings, limits, why) => {
-  const state = after(free, { ...idle, ...readings }, { ...policy, ...limits }, noon);
+  const state = nextState(free, { ...idle, ...readings }, { ...policy, ...limits }, noon);
   expect(state).toMatchObject({ isFree: false, why: expect.stringContaining(why) });
 });
 
@@ -35,12 +35,14 @@ test.each([
   ["an hour of its own", {}, { hours: { from: 12, to: 13 } }],
   ["one of a night that is long", {}, { hours: { from: 22, to: 13 } }],
 ])("%s is fine", (_, readings, limits) => {
-  expect(after(free, { ...idle, ...readings }, { ...policy, ...limits }, noon)).toEqual(free);
+  expect(nextState(free, { ...idle, ...readings }, { ...policy, ...limits }, noon)).toEqual(free);
 });
 
 test("a device starts at the first reading without an objection", () => {
-  expect(after(beginning(0), idle, policy, noon)).toEqual(free);
-  expect(after(beginning(0), { ...idle, busy: 1 }, policy, noon)).toMatchObject({ isFree: false });
+  expect(nextState(initialState(0), idle, policy, noon)).toEqual(free);
+  expect(nextState(initialState(0), { ...idle, busy: 1 }, policy, noon)).toMatchObject({
+    isFree: false,
+  });
 });
 
 test("a load near the limit does not make the device flap", () => {
@@ -48,7 +50,7 @@ test("a load near the limit does not make the device flap", () => {
   const seen = [0.26, 0.24, 0.26, 0.24].flatMap((busy) => Array(60).fill(busy) as number[]);
   const changes = seen.filter((busy, nth) => {
     const before = state.isFree;
-    state = after(state, { ...idle, busy }, policy, { nowMs: nth * 5_000, hour: 12 });
+    state = nextState(state, { ...idle, busy }, policy, { nowMs: nth * 5_000, hour: 12 });
     return state.isFree !== before;
   });
   expect(changes).toEqual([0.26]);
@@ -63,11 +65,11 @@ test("a device is free only after a calm minute, and gives back jobs that waited
       let [nowMs, busyMs, restedMs] = [0, Number.NEGATIVE_INFINITY, 0];
       for (const { busy, ms } of looks) {
         nowMs += ms;
-        state = after(state, { ...idle, busy }, policy, { nowMs, hour: 12 });
+        state = nextState(state, { ...idle, busy }, policy, { nowMs, hour: 12 });
         if (busy > policy.busyMax) busyMs = nowMs;
         if (state.isFree) restedMs = nowMs;
         expect(state.isFree && nowMs - busyMs < calmMs).toBe(false);
-        const fate = fateOfJobs(state, nowMs);
+        const fate = chooseJobAction(state, nowMs);
         expect(fate === "run").toBe(state.isFree);
         if (nowMs - restedMs >= suspendMsMax + 20_000) expect(fate).toBe("giveBack");
       }

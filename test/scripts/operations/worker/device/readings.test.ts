@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import {
   busyBetween,
-  celsiusIn,
-  powerIn,
-  powerSaid,
+  parsePmset,
+  readCelsius,
+  readPower,
 } from "../../../../../scripts/operations/worker/device/readings.ts";
 import { temporaryFolder } from "../../../../support/folders.ts";
 
@@ -35,21 +35,21 @@ test.each([
   ["a machine with a wireless mouse", { mouse }, null, null],
   ["one without any of it", {}, null, null],
 ])("the power state of %s is read", async (_, supplies, isOnMains, charge) => {
-  expect(await powerIn(await folderWith(supplies))).toEqual({ isOnMains, battery: charge });
+  expect(await readPower(await folderWith(supplies))).toEqual({ isOnMains, battery: charge });
 });
 
 test("the temperature is that of the hottest zone", async () => {
   const zones = { thermal_zone0: { temp: "41000" }, thermal_zone1: { temp: "83500" } };
   const others = { cooling_device0: { temp: "99000" }, thermal_zone2: {} };
-  expect(await celsiusIn(await folderWith({ ...zones, ...others }))).toBe(83.5);
-  expect(await celsiusIn("/nowhere")).toBeNull();
+  expect(await readCelsius(await folderWith({ ...zones, ...others }))).toBe(83.5);
+  expect(await readCelsius("/nowhere")).toBeNull();
 });
 
 test("the output of macOS's pmset is parsed", () => {
   const drained = "Now drawing from 'Battery Power'\n -InternalBattery-0\t87%; discharging; 5:12";
-  expect(powerSaid(drained)).toEqual({ isOnMains: false, battery: 87 });
-  expect(powerSaid("Now drawing from 'AC Power'\n")).toEqual({ isOnMains: true, battery: null });
-  expect(powerSaid("")).toEqual({ isOnMains: null, battery: null });
+  expect(parsePmset(drained)).toEqual({ isOnMains: false, battery: 87 });
+  expect(parsePmset("Now drawing from 'AC Power'\n")).toEqual({ isOnMains: true, battery: null });
+  expect(parsePmset("")).toEqual({ isOnMains: null, battery: null });
 });
 
 test("processor time used by jobs does not count as the owner's", () => {
