@@ -11,7 +11,7 @@ import type {
   MemberStatus,
   NodeStatus,
   PeerLink,
-} from "../src/runtime/service.ts";
+} from "../src/runtime/nodeApi.ts";
 import type { benchmark } from "../src/services/benchmark/index.ts";
 import type { deployments } from "../src/services/deployments/index.ts";
 import type { governance } from "../src/services/governance/index.ts";

@@ -1,6 +1,7 @@
 /** Learns the cluster's members from any of them, in the background: no call waits for it. */
-import { createTimeout } from "./limit.ts";
+
 import type { Members } from "./members.ts";
+import { createTimeout } from "./timeout.ts";
 
 /** Asks `member` for the others, if that is due. */
 export type Discover = (member: string) => void;

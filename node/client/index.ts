@@ -20,8 +20,8 @@ import type { KeyCheck } from "./keys.ts";
 import { createMembers } from "./members.ts";
 import { createObliviousSender } from "./oblivious.ts";
 import { buildRequest, type CallInput, type CallOptions } from "./request.ts";
+import { type Connection, callWithRetries } from "./retries.ts";
 import { type Account, withSignatures } from "./signed.ts";
-import { type Connection, callWithRetries } from "./tries.ts";
 import { type Change, watch } from "./watch.ts";
 
 export type ClientOptions = {

@@ -6,9 +6,9 @@
  */
 import type { KeyStatement } from "../src/services/privacy/keyStatement.ts";
 import { DoNotRetryError, describeError, type Problem, RelayError } from "./errors.ts";
-import { createTimeout, runUntilAborted } from "./limit.ts";
 import type { Members } from "./members.ts";
 import { parseRetryAfterMs, readProblem } from "./problem.ts";
+import { createTimeout, runUntilAborted } from "./timeout.ts";
 
 /**
  * @param relay the URL to which the request would go

@@ -1,6 +1,6 @@
 /** Watches a table, and continues with another member when one fails. */
 import type { CallOptions, Request } from "./request.ts";
-import { type Connection, callWithRetries } from "./tries.ts";
+import { type Connection, callWithRetries } from "./retries.ts";
 
 export type Change<Row> = {
   /** The whole current table by ids. It is always the same map, updated before each turn. */

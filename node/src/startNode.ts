@@ -19,7 +19,7 @@ import { monitorClock } from "./startup/clock.ts";
 import { connectToGuestAgent, isControlledByHost } from "./startup/enclave.ts";
 import { connectServices, createMember } from "./startup/member.ts";
 import { createMemberDirectory } from "./startup/memberDirectory.ts";
-import type { NodeContext, NodeOptions } from "./startup/nodeParts.ts";
+import type { NodeContext, NodeOptions } from "./startup/nodeContext.ts";
 import { connectToPeers, monitorEndpoints } from "./startup/peers.ts";
 import { findQuotas } from "./startup/quotas.ts";
 import { sha256Chain } from "./storage/digest.ts";
@@ -27,7 +27,7 @@ import { openJournal } from "./storage/journal.ts";
 import { isIntelRoot } from "./tee/quote/intelRoot.ts";
 import { withCountLogging } from "./telemetry/debugLog.ts";
 import { registerNodeGauges } from "./telemetry/gauges.ts";
-import { withMemberNames } from "./telemetry/withMembers.ts";
+import { withMemberNames } from "./telemetry/withMemberNames.ts";
 import { createBootIdentity } from "./transport/identity.ts";
 
 export type Node = {

@@ -48,7 +48,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   const rpc = chainSigns ? await findChain(options, signTimeoutMs) : null;
   const signer = await openTextSigner({ ...options, calldata: false }, rpc);
   if (signer === null) throw new UsageError("expected --account, or another way to sign");
-  const { message } = challengeSchema.parse(await postPinned(url, { address: signer.address }, { pin }));
+  const { message } = challengeSchema.parse(
+    await postPinned(url, { address: signer.address }, { pin }),
+  );
   requireMessageFromNode(message, url, contract);
   const signature = await signer.sign(message);
   const { token } = tokenSchema.parse(await postPinned(url, { message, signature }, { pin }));

@@ -1,7 +1,7 @@
 /** A cluster that was started for faults, and its own evidence of the run. */
 import { reasonOf } from "../lib/failure.ts";
-import type { Breakable } from "./breakable.ts";
 import type { DiskConditions } from "./diskFaults/conditions.ts";
+import type { Breakable } from "./faultInjector.ts";
 
 /**
  * Abilities that some subjects lack. `shaping` covers all faults of links between nodes, except a

@@ -1,7 +1,7 @@
 /** Calls a cluster through any of its members: its services, its files, and the name of its contract. */
 import { DoNotRetryError } from "../../node/client/errors.ts";
 import { type Cluster, createClient } from "../../node/client/index.ts";
-import { isPassing, problemIn } from "../../node/client/problem.ts";
+import { isRetryable, readProblem } from "../../node/client/problem.ts";
 import type { Domain } from "../../node/src/services/typedCall.ts";
 import { reasonOf } from "../lib/failure.ts";
 import { createFailover, type Failover, MemberError, NoMemberError } from "./failover.ts";
@@ -79,7 +79,7 @@ export async function exchange(
     const answer = await defaultTransport
       .fetch(new URL(path, member), { ...init, signal })
       .then(async (response) =>
-        response.ok ? new Uint8Array(await response.arrayBuffer()) : problemIn(response),
+        response.ok ? new Uint8Array(await response.arrayBuffer()) : readProblem(response),
       )
       .catch((cause: unknown) => {
         throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: true });
@@ -87,7 +87,7 @@ export async function exchange(
     if (answer instanceof Uint8Array) return answer;
     const { status, code, title, detail = title } = answer;
     // Another member may have the file that this one lacks.
-    if (status === 404 || status >= 500 || isPassing(answer)) {
+    if (status === 404 || status >= 500 || isRetryable(answer)) {
       throw new MemberError(`${code}: ${detail}`, { isTemporary: status !== 404 });
     }
     throw new Error(`${method} ${place}: ${code}: ${detail}`);

@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
-import { bodyOf } from "../../node/src/runtime/calls/answerTo.ts";
+import { readResponseBody } from "../../node/src/runtime/calls/httpResponse.ts";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
 import { reasonOf } from "../lib/failure.ts";
 import { anyKey, hashKey, pinAdvice, readPeerCertificate, type TlsOptions } from "./tls.ts";
@@ -87,7 +87,7 @@ async function sendAndRead(
   try {
     const response = await createTransport(tls).send(url, { ...request, signal });
     const peer = readPeer(response);
-    const text = (await bodyOf(response, responseBytesMax)).toString("utf8");
+    const text = (await readResponseBody(response, responseBytesMax)).toString("utf8");
     return { status: response.statusCode ?? 0, text, peer };
   } catch (error) {
     throw signal.aborted ? new ResponseTimeoutError(`no answer in ${timeoutMs} ms`) : error;

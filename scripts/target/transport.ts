@@ -5,7 +5,7 @@
 import { type IncomingMessage, request as requestPlain } from "node:http";
 import { Agent, type RequestOptions, request as requestSecure } from "node:https";
 import type { Duplex } from "node:stream";
-import { answerTo } from "../../node/src/runtime/calls/answerTo.ts";
+import { waitForResponse } from "../../node/src/runtime/calls/httpResponse.ts";
 import { connectTls, type TlsOptions } from "./tls.ts";
 
 export type TransportOptions = TlsOptions & {
@@ -60,7 +60,7 @@ export function createTransport({ keepAlive = false, ...tls }: TransportOptions)
     };
     const outgoing =
       url.protocol === "https:" ? requestSecure(url, secure) : requestPlain(url, options);
-    return answerTo(outgoing.end(body)).catch((error: unknown) => {
+    return waitForResponse(outgoing.end(body)).catch((error: unknown) => {
       throw signal?.aborted === true ? signal.reason : error;
     });
   }

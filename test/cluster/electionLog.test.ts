@@ -1,7 +1,7 @@
 /** What the members of a real cluster report about elections, and the names that they use. */
 import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { LiveReport, NodeStatus } from "../../node/src/runtime/service.ts";
+import type { LiveReport, NodeStatus } from "../../node/src/runtime/nodeApi.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";

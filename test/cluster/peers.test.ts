@@ -1,7 +1,7 @@
 /** What members report about their channels, while one member is cut off and after it is back. */
 
 import { expect, onTestFinished, test } from "vitest";
-import type { PeerStatus } from "../../node/src/runtime/service.ts";
+import type { PeerStatus } from "../../node/src/runtime/nodeApi.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { openLevers } from "../../scripts/local/network/levers.ts";
 import { layoutOf } from "../../scripts/target/layout.ts";

@@ -18,14 +18,14 @@ import {
 } from "../../node/src/framework/command.ts";
 import type { Recovered } from "../../node/src/runtime/ports.ts";
 import { createReplicated } from "../../node/src/runtime/state/replicated.ts";
-import { createLegacyIncrementReader } from "../../node/src/services/counter/former.ts";
 import { counter } from "../../node/src/services/counter/index.ts";
+import { createLegacyIncrementReader } from "../../node/src/services/counter/legacyIncrements.ts";
 import {
   encodeRaiseVersion,
   manifestsVersion,
 } from "../../node/src/stateMachine/clusterVersion.ts";
-import { counterKey } from "../../node/src/stateMachine/counter.ts";
 import { createLookup, readUser } from "../../node/src/stateMachine/etcd/rights.ts";
+import { counterKey } from "../../node/src/stateMachine/legacyCounter.ts";
 import { type CommandEntry, createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { parseManifest } from "../../node/src/storage/storeFiles/manifest.ts";
 import { toBytes } from "../../node/src/store/bytes.ts";

@@ -7,8 +7,8 @@
 
 import type { z } from "zod";
 import type { TcbStatus } from "../runtime/attestation.ts";
-import { findConflicts } from "./disagreements.ts";
-import { foreignNames, parseArguments, resolveAliases } from "./otherNames.ts";
+import { foreignNames, parseArguments, resolveAliases } from "./aliases.ts";
+import { findConflicts } from "./conflicts.ts";
 import { findPlaceholderProblems, withGatewayDomain } from "./placeholders.ts";
 import { countKeysNeeded, withKeys } from "./rpcUrls.ts";
 import { type LogLevel, schema } from "./schema.ts";

@@ -7,8 +7,8 @@
 import type { z } from "zod";
 import { quoted } from "../errors.ts";
 import type { AnyService, Call } from "./anyService.ts";
-import { type JsonSchema, parseInput, toJsonSchema } from "./expected.ts";
 import { isRefusal, refuse } from "./refusal.ts";
+import { type JsonSchema, parseInput, toJsonSchema } from "./validation.ts";
 
 /** The parameters of a query, or the fields of a body. */
 export type Fields = Readonly<Record<string, unknown>>;

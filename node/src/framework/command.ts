@@ -28,7 +28,7 @@ import {
   deleteTransactions,
   recordTransaction,
   type SignedVersions,
-} from "./sent.ts";
+} from "./sentTransactions.ts";
 import { fieldKey, serviceKey } from "./tables.ts";
 
 export type CallInputs = {

@@ -1,7 +1,7 @@
 /** Checks every HTTP/1.1 request before any of its body is read. */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { NodeApi } from "../runtime/nodeApi.ts";
 import type { Count } from "../runtime/ports.ts";
-import type { NodeApi } from "../runtime/service.ts";
 import { otherPath } from "./app.ts";
 import type { RateLimit } from "./load/rateLimit.ts";
 import { admitPage } from "./message/pages.ts";

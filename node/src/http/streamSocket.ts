@@ -8,8 +8,8 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { type RequestHead, toHttp1RequestHead, toHttp2ResponseHeaders } from "./asHttp1.ts";
-import { createOpenCalls } from "./http2/callsUnderWay.ts";
 import { codes, flags, frameBytesMax, headOf, types } from "./http2/frames.ts";
+import { createOpenCalls } from "./http2/openCalls.ts";
 import type { NewCall } from "./http2/receive.ts";
 import {
   close,

@@ -5,14 +5,14 @@ import type { AnyService } from "../framework/service.ts";
 import type { MakeSalt } from "../stateMachine/transaction.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { Calls } from "./calls/calls.ts";
-import type { ForwardedCalls } from "./calls/forwarded.ts";
+import type { ForwardedCalls } from "./calls/forwardedCalls.ts";
 import type { LeaderLoss } from "./calls/leaderLoss.ts";
 import type { ClusterClock } from "./clock/clusterClock.ts";
 import type { ContractStatus } from "./contract/contractStatus.ts";
 import type { MemberNames } from "./contract/memberNames.ts";
 import type { MemberServices } from "./hosting/memberServices.ts";
 import type { OpenSharedWallet } from "./hosting/sharedWallet.ts";
-import type { ProgressCallback } from "./lib/inTurns.ts";
+import type { ProgressCallback } from "./lib/runInTurns.ts";
 import type {
   Chain,
   ChainView,

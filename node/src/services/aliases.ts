@@ -10,7 +10,7 @@ import {
   schedulerStats,
   vramInMb,
   walletInfo,
-} from "./aliasAnswers.ts";
+} from "./aliasResponses.ts";
 
 const paged = { offset: "skip" } as const;
 

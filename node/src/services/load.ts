@@ -6,7 +6,7 @@ import type { ReputationBook } from "./reputation/index.ts";
 
 // biome-ignore lint/performance/noBarrelFile: the rest of the node imports only this file of the services
 export { aliases } from "./aliases.ts";
-export { createLegacyIncrementReader as formerIncrementAt } from "./counter/former.ts";
+export { createLegacyIncrementReader as formerIncrementAt } from "./counter/legacyIncrements.ts";
 export { summaries } from "./summaries.ts";
 
 /** Systems outside the cluster; null if there is none. */

@@ -2,13 +2,13 @@ import type { ClusterChain } from "../chain/chain.ts";
 import type { AdmittedWorkload, VerifyWorkload } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
 import type { Member } from "../runtime/memberTypes.ts";
+import type { Attestation } from "../runtime/nodeApi.ts";
 import { ownCheckpoints } from "../runtime/proofs/receipts.ts";
-import type { Attestation } from "../runtime/service.ts";
 import { openAttestation } from "../tee/attestation.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createPresenter } from "../tee/own/present.ts";
 import { QuoteError } from "../tee/quote/quote.ts";
-import type { NodeAttestation, NodeContext } from "./nodeParts.ts";
+import type { NodeAttestation, NodeContext } from "./nodeContext.ts";
 
 const withoutPccs =
   "revocations are not seen, and no quote is accepted once the kept collateral and COLLATERAL_GRACE_MS have run out";

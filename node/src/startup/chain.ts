@@ -4,10 +4,10 @@ import { type Watch, watchChain } from "../chain/contract/watch.ts";
 import { fillPlaceholders } from "../config/placeholders.ts";
 import type { NoteProblem } from "../framework/atMember.ts";
 import type { ProveBoot, Verdicts } from "../runtime/attestation.ts";
-import { isStable } from "../runtime/calls/leading.ts";
-import { registerWithNft } from "../runtime/contract/enrol.ts";
+import { isStable } from "../runtime/calls/currentLeader.ts";
 import { trackMandates } from "../runtime/contract/mandates.ts";
 import { createNameLookup } from "../runtime/contract/nameLookup.ts";
+import { registerWithNft } from "../runtime/contract/nftRegistration.ts";
 import { startReattestation } from "../runtime/contract/reattest.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { ChainView } from "../runtime/ports.ts";
@@ -15,7 +15,7 @@ import { reportClusterChanges } from "../runtime/report/clusterChanges.ts";
 import { sha256Chain } from "../storage/digest.ts";
 import { withTokenNameFile } from "../storage/tokenNameFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
-import type { NodeContext } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeContext.ts";
 
 const weiPerGwei = 1_000_000_000n;
 const withoutChain =

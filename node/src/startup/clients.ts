@@ -1,13 +1,13 @@
 import { hasStreams } from "../config/sharedPorts.ts";
 import { type HttpServer, httpLimits, startHttp } from "../http/server.ts";
 import type { ServerTls } from "../http/tls.ts";
-import { createNodeApi } from "../runtime/calls/answers.ts";
-import type { NodeApi } from "../runtime/service.ts";
+import { createNodeApi } from "../runtime/calls/createNodeApi.ts";
+import type { NodeApi } from "../runtime/nodeApi.ts";
 import { aliases, summaries } from "../services/load.ts";
 import { withCallLogging } from "../telemetry/debugLog.ts";
 import { certifyClient } from "../transport/certificate.ts";
 import { admitWorkload, getAttestation } from "./attestation.ts";
-import type { NodeContext } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeContext.ts";
 
 const drainMs = 1_500;
 /** The gateway's connections to a CVM are also those of streams, so clients get only half. */

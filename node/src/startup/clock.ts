@@ -5,7 +5,7 @@ import {
   fetchMemberTimes,
 } from "../runtime/clock/clockMonitor.ts";
 import type { Member } from "../runtime/memberTypes.ts";
-import type { NodeContext } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeContext.ts";
 
 /** Compares this machine's clock with the chain's and the other members' until the node stops. */
 export function monitorClock(

@@ -1,7 +1,7 @@
-import { findForbiddenHostVariables } from "../config/leftToHost.ts";
+import { findForbiddenHostVariables } from "../config/hostVariables.ts";
 import { getErrorMessage } from "../errors.ts";
 import { type Enclave, openEnclave } from "../tee/own/enclave.ts";
-import type { NodeContext } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeContext.ts";
 
 const withoutAgent =
   "no new quotes or secrets: this node cannot start, and members refuse its new channels once its last quote is old";

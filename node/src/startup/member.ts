@@ -20,7 +20,7 @@ import { makeSalt, sha256Bytes, sha256Chain, sha256Tree } from "../storage/diges
 import type { Enclave } from "../tee/own/enclave.ts";
 import { walletOf } from "../tee/own/wallet.ts";
 import type { Clients } from "./clients.ts";
-import type { NodeContext } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeContext.ts";
 
 /**
  * Creates this node's member and connects it to the adapters. Resolves once its snapshot is read.

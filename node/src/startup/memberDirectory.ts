@@ -1,5 +1,5 @@
 import type { NodeState } from "../runtime/nodeState.ts";
-import type { MemberDirectory } from "../telemetry/withMembers.ts";
+import type { MemberDirectory } from "../telemetry/withMemberNames.ts";
 
 /** The names and slots for log lines. A name that is about to arrive is left out, so that it does not change later. */
 export function createMemberDirectory(nodeState: NodeState): MemberDirectory {

@@ -1,6 +1,6 @@
 import type { ClusterChain } from "../chain/chain.ts";
 import { hasStreams } from "../config/sharedPorts.ts";
-import { reachableLeader } from "../runtime/calls/leading.ts";
+import { reachableLeader } from "../runtime/calls/currentLeader.ts";
 import { createEndpointMonitor, probeEveryMs } from "../runtime/endpointMonitor.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { Peers } from "../runtime/ports.ts";
@@ -8,7 +8,7 @@ import { sha256Chain } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { openPeers } from "../transport/peers.ts";
 import { createEndpointProbe } from "../transport/probeEndpoint.ts";
-import type { NodeAttestation, NodeContext } from "./nodeParts.ts";
+import type { NodeAttestation, NodeContext } from "./nodeContext.ts";
 
 /** Opens the channel to the other members. @throws Error when its address cannot be listened on */
 export async function connectToPeers(

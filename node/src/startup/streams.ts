@@ -5,10 +5,10 @@ import type { Replica } from "../consensus/state/replica.ts";
 import { findMember } from "../consensus/state/roster.ts";
 import type { Member } from "../runtime/memberTypes.ts";
 import type { StreamAccess } from "../transport/peers.ts";
-import { createStreamListeners } from "../transport/streams/entrances.ts";
 import { sharePorts } from "../transport/streams/sharedPorts.ts";
+import { createStreamListeners } from "../transport/streams/streamListeners.ts";
 import { createStreams } from "../transport/streams/streams.ts";
-import type { NodeContext } from "./nodeParts.ts";
+import type { NodeContext } from "./nodeContext.ts";
 
 export function startStreams(context: NodeContext, member: Member, access: StreamAccess): void {
   const { config, identity, metrics, nodeState, signal } = context;

@@ -1,9 +1,9 @@
 /** Finds the handler for a command: in etcd's API, or in the services that the node was started with. */
 import type { Steps } from "../store/steps.ts";
-import { increment } from "./counter.ts";
 import { authHandlers } from "./etcd/authHandlers.ts";
 import { storeHandlers } from "./etcd/storeHandlers.ts";
 import type { Handler, Outcome } from "./handlerTypes.ts";
+import { increment } from "./legacyCounter.ts";
 import { raiseVersion } from "./raiseVersion.ts";
 import type { Transaction } from "./transaction.ts";
 

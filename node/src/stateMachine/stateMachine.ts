@@ -29,7 +29,6 @@ import {
 import type { ValueWriter } from "../store/storedValues.ts";
 import { toUtf8 } from "../store/utf8.ts";
 import { decodeWrites, encodeWrites, isWriteSet, type Write } from "../store/writes.ts";
-import { type ExecuteOptions, executeRequest } from "./carryOut.ts";
 import {
   authorsVersion,
   readClusterVersion,
@@ -38,8 +37,9 @@ import {
   versionKey,
 } from "./clusterVersion.ts";
 import type { ExternalAuth } from "./etcd/rights.ts";
-import { applyLegacyEntry, decodeLegacySnapshot } from "./former.ts";
+import { type ExecuteOptions, executeRequest } from "./executeRequest.ts";
 import { isService } from "./handlers.ts";
+import { applyLegacyEntry, decodeLegacySnapshot } from "./legacyState.ts";
 import type { CommandFault, Outcome } from "./outcome.ts";
 import { findCompaction, type Quota } from "./quota.ts";
 import { decodeRequest, type RequestOrBytes } from "./request.ts";

@@ -8,7 +8,7 @@ import { crc32 } from "node:zlib";
 import type { Promised } from "../consensus/effect.ts";
 import { bootKey, term } from "../consensus/state/ids.ts";
 import type { Count, Log } from "../runtime/ports.ts";
-import { copyAside } from "./aside.ts";
+import { copyAside } from "./damagedFiles.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { withStorageErrors } from "./faults.ts";
 import { magics, preambleBytes, readPreamble, writePreamble } from "./format.ts";

@@ -14,7 +14,7 @@ import type { Digest, Hash } from "../consensus/state/ids.ts";
 import { origin, type Position } from "../consensus/state/log.ts";
 import type { DamageMark } from "../consensus/state/replica.ts";
 import type { Count, Log } from "../runtime/ports.ts";
-import { copyAside, moveAside } from "./aside.ts";
+import { copyAside, moveAside } from "./damagedFiles.ts";
 import { markDamage, readDamageId } from "./damageMark.ts";
 import type { Disk } from "./disk.ts";
 import { withStorageErrors } from "./faults.ts";

@@ -5,7 +5,7 @@
  * the older one. So the queue holds at most two in memory: one that is being written, and one that waits.
  */
 import type { Write } from "../consensus/effect.ts";
-import type { WriteRetrier } from "./persistence.ts";
+import type { WriteRetrier } from "./writeRetrier.ts";
 
 export type SnapshotWrite = Extract<Write, { kind: "snapshot" }>;
 

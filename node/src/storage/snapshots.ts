@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { z } from "zod";
 import { type Frontier, isFrontier } from "../consensus/checkpoints/merkle.ts";
+import { allocate } from "../consensus/state/allocate.ts";
 import {
   type BootKey,
   bootKey,
@@ -18,7 +19,6 @@ import {
   memberId,
   term,
 } from "../consensus/state/ids.ts";
-import { allocate } from "../consensus/state/room.ts";
 import type { Snapshot } from "../consensus/state/snapshot.ts";
 import type { Disk } from "./disk.ts";
 import { withStorageErrors } from "./faults.ts";

@@ -1,5 +1,5 @@
 /** Writes and reads numbers and ASCII text one after another. Numbers are big-endian; a text follows its length. */
-import { allocate } from "../consensus/state/room.ts";
+import { allocate } from "../consensus/state/allocate.ts";
 
 /** Characters per call of `String.fromCharCode`, as a call can have only a limited number of arguments. */
 const charactersAtOnce = 4096;

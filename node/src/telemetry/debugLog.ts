@@ -5,9 +5,9 @@
  * The host chooses the level and reads the log. So a line has only what the code names itself: kinds of calls, positions in the log, times and codes of faults. It never has keys, values, users, or the text of an error, which may quote them.
  */
 import { ClusterError } from "../errors.ts";
+import type { CommandResult, NodeApi } from "../runtime/nodeApi.ts";
 import type { Count, Log } from "../runtime/ports.ts";
 import type { CounterName } from "../runtime/report/metrics.ts";
-import type { CommandResult, NodeApi } from "../runtime/service.ts";
 
 const messages: Partial<Record<CounterName, string>> = {
   grpc_server_handled_total: "a call of etcd's API ended",

@@ -2,10 +2,10 @@
 
 import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
 import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
+import type { NodeStatus } from "../runtime/nodeApi.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import { attestedCounts } from "../runtime/report/memberReport.ts";
 import { findDiskProblem, getHealth, getNodeStatus, hasLeader } from "../runtime/report/report.ts";
-import type { NodeStatus } from "../runtime/service.ts";
 import { readClusterVersion } from "../stateMachine/clusterVersion.ts";
 import { readAlarmedMembers } from "../stateMachine/etcd/alarms.ts";
 import type { Metrics } from "./metrics.ts";

@@ -8,7 +8,7 @@ import {
   type Port,
   readPort,
   type SpecOptions,
-} from "../../operations/deployments/wanted.ts";
+} from "../../operations/deployments/specOptions.ts";
 import type { Standards } from "../../operations/verify/options.ts";
 import { withClusterOptions } from "../../target/options.ts";
 import { type GivenStandards, standardsOf, withStandards } from "../verify/cli.ts";

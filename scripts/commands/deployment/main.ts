@@ -8,7 +8,7 @@ import { followBook } from "../../operations/deployments/book.ts";
 import { findHostNameWarnings } from "../../operations/deployments/composeNames.ts";
 import { formatDiff } from "../../operations/deployments/diff.ts";
 import { verifyDeployment } from "../../operations/deployments/evidence.ts";
-import { follow } from "../../operations/deployments/follow.ts";
+import { follow } from "../../operations/deployments/followLogs.ts";
 import { forward } from "../../operations/deployments/forward.ts";
 import { type Cluster, openCluster, type Where } from "../../operations/deployments/open.ts";
 import { removeDeployment, removeVolumes } from "../../operations/deployments/remove.ts";
@@ -21,6 +21,10 @@ import {
   showEvents,
 } from "../../operations/deployments/show.ts";
 import {
+  type DeploymentRequest,
+  parseDeploymentRequests,
+} from "../../operations/deployments/specOptions.ts";
+import {
   showMembers,
   showStats,
   showVersions,
@@ -31,10 +35,6 @@ import {
   formatAdvice,
   waitUntilHealthy,
 } from "../../operations/deployments/wait.ts";
-import {
-  type DeploymentRequest,
-  parseDeploymentRequests,
-} from "../../operations/deployments/wanted.ts";
 import { formatSteps, withSignerNames } from "../../operations/receipts/report.ts";
 import { readRoster } from "../../operations/receipts/roster.ts";
 import { composedFor, placeOf, resolveTarget, trustOf } from "../../operations/verify/place.ts";

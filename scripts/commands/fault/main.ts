@@ -1,6 +1,6 @@
 /** `fault`: causes one fault, and shows how the cluster reacts. */
 
-import type { Breakable } from "../../lab/breakable.ts";
+import type { Breakable } from "../../lab/faultInjector.ts";
 import type { Action } from "../../lab/faults/action.ts";
 import { carryOut } from "../../lab/faults/carryOut.ts";
 import { collectElection, formatStep, watchForNewLeader } from "../../lab/faults/election.ts";

@@ -16,20 +16,20 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { formatEther } from "../../operations/deploy/report.ts";
 import { mine, resolveGovernance } from "../../operations/governance/act.ts";
 import {
-  type Address,
-  formatDuration,
-  formatTokens,
-  type GovernanceContext,
-  readChainTime,
-  readView,
-} from "../../operations/governance/ask.ts";
-import {
   type Call,
   findProposalByPrefix,
   listProposals,
   type Proposal,
   readPhase,
 } from "../../operations/governance/proposals.ts";
+import {
+  type Address,
+  formatDuration,
+  formatTokens,
+  type GovernanceContext,
+  readChainTime,
+  readView,
+} from "../../operations/governance/readView.ts";
 import type { Place } from "../../operations/jobs/open.ts";
 import type { GovernanceQuery } from "./cli.ts";
 

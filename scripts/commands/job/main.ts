@@ -2,7 +2,6 @@
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { complain, say } from "../../lib/terminal.ts";
 import { cancelJob } from "../../operations/jobs/cancel.ts";
-import { settleJob } from "../../operations/jobs/finish.ts";
 import { showLog } from "../../operations/jobs/logs.ts";
 import { openJobs, openReadOnly, openToSign, type Where } from "../../operations/jobs/open.ts";
 import { type JobContext, postJob, readJobFiles } from "../../operations/jobs/post.ts";
@@ -15,6 +14,7 @@ import {
   schedule,
   unschedule,
 } from "../../operations/jobs/schedule.ts";
+import { settleJob } from "../../operations/jobs/settleJob.ts";
 import { formatJob, inspectJob } from "../../operations/jobs/show.ts";
 import type { Market } from "../../operations/worker/market.ts";
 import { parseJobOptions, type Task } from "./cli.ts";

@@ -5,8 +5,8 @@ import { isDirectory, readDirectory } from "../../operations/store/directory.ts"
 import { type DirectoryKeys, listKeys } from "../../operations/store/directoryKeys.ts";
 import { type Access, type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts";
 import { readSaved, writeSaved } from "../../operations/store/file.ts";
-import { type LegacyCounter, restoreCounter } from "../../operations/store/formerCounter.ts";
 import { formatKeyCount, formatLeftOut, type LeftOut } from "../../operations/store/leftOut.ts";
+import { type LegacyCounter, restoreCounter } from "../../operations/store/legacyCounter.ts";
 import { type RestoreResult, restoreKeys } from "../../operations/store/restore.ts";
 import { readKeys } from "../../operations/store/save.ts";
 import { createSelection, type Selection } from "../../operations/store/selection.ts";

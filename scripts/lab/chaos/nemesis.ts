@@ -7,8 +7,8 @@ import type { Subject } from "../subject.ts";
 import type { LongReadClient } from "./clients/longReadClient.ts";
 import type { FaultContext } from "./faults/fault.ts";
 import type { Recorder } from "./history.ts";
+import type { HealthCheck } from "./observe/health.ts";
 import type { Watch } from "./observe/watch.ts";
-import type { HealthCheck } from "./observe/wellness.ts";
 import { describeTarget, type PlannedFault } from "./schedule/schedule.ts";
 
 /** One fault as it happened. */

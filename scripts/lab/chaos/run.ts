@@ -14,10 +14,10 @@ import { startStoreClients } from "./clients/storeClients.ts";
 import { createRecorder, type Recorder } from "./history.ts";
 import type { Evidence, FinalState, NodeFinalState } from "./judge/evidence.ts";
 import { type NemesisOutcome, runNemesis } from "./nemesis.ts";
+import { createHealthCheck, type HealthCheck } from "./observe/health.ts";
 import { createLogs, type LogEntry, type Logs, type UnreadLog } from "./observe/logs.ts";
 import { watchProcessor } from "./observe/processor.ts";
 import { type Sample, type Watch, watchNodes } from "./observe/watch.ts";
-import { createHealthCheck, type HealthCheck } from "./observe/wellness.ts";
 import type { PlannedFault } from "./schedule/schedule.ts";
 
 export type RunOptions = {

@@ -4,7 +4,7 @@ import { nodeName } from "../../target/addresses.ts";
 import { docker } from "../../target/docker/docker.ts";
 import { type Parts, paths } from "../../target/docker/parts.ts";
 import { workOn } from "../../target/docker/runOnVolumes.ts";
-import type { AgentFaults } from "../breakable.ts";
+import type { AgentFaults } from "../faultInjector.ts";
 import { kill, start } from "./containers.ts";
 
 const restoreSocketsScript =

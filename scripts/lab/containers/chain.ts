@@ -3,7 +3,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import { becomes } from "../../lib/wait.ts";
 import { blocksOf, headOf } from "../../local/chain/blocks.ts";
-import type { ChainFaults } from "../breakable.ts";
+import type { ChainFaults } from "../faultInjector.ts";
 import { start, stop } from "./containers.ts";
 
 /** The chain writes its state when it is asked to end. */

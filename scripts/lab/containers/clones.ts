@@ -7,7 +7,7 @@ import { nodeName } from "../../target/addresses.ts";
 import { docker } from "../../target/docker/docker.ts";
 import { labels, meshName, type NodePart, nodeIn, type Parts } from "../../target/docker/parts.ts";
 import { mountsOf } from "../../target/docker/runOnVolumes.ts";
-import { type CloneFaults, cloneReadyWithinMs } from "../breakable.ts";
+import { type CloneFaults, cloneReadyWithinMs } from "../faultInjector.ts";
 import { kill, start } from "./containers.ts";
 import type { Mesh } from "./extras.ts";
 import { connect } from "./networks.ts";

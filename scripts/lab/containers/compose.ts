@@ -11,13 +11,13 @@ import {
   type DiskFaults,
   type NodeFaults,
   noSavedDiskError,
-} from "../breakable.ts";
+} from "../faultInjector.ts";
 import { containerAgents } from "./agents.ts";
 import { containerChain } from "./chain.ts";
 import { containerClones } from "./clones.ts";
 import { kill, pause, start, unpause } from "./containers.ts";
 import type { FaultExtensions } from "./extras.ts";
-import { createContainerNetworkFaults } from "./levers.ts";
+import { createContainerNetworkFaults } from "./networkFaults.ts";
 import { observe } from "./observe.ts";
 import { openProject } from "./project.ts";
 import { copyDisk, emptyDisk, isSaved, restoreDisk } from "./volumes.ts";

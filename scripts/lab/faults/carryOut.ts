@@ -4,7 +4,7 @@ import { ChangeError } from "../../lib/failure.ts";
 import { becomes } from "../../lib/wait.ts";
 import type { RpcBehaviour } from "../../local/control/words.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { type Breakable, whilePaused } from "../breakable.ts";
+import { type Breakable, whilePaused } from "../faultInjector.ts";
 import { leaderIn, numbersThat, type Observation } from "../observation.ts";
 import type { Action, NodeAct, Partition } from "./action.ts";
 import {

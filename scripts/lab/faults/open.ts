@@ -3,7 +3,7 @@
 import { requestChange, requestNotes } from "../../local/control/client.ts";
 import type { FaultRequest } from "../../local/control/words.ts";
 import { findLocalCluster } from "../../target/find.ts";
-import type { Breakable } from "../breakable.ts";
+import type { Breakable } from "../faultInjector.ts";
 import { openProcesses } from "../processes/processes.ts";
 import type { FaultOptions } from "./action.ts";
 

@@ -7,7 +7,7 @@ import { agentsName } from "../../local/nodes.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { guestSocket, type Layout } from "../../target/layout.ts";
 import { recordOfRunning } from "../../target/runningCluster.ts";
-import type { AgentFaults } from "../breakable.ts";
+import type { AgentFaults } from "../faultInjector.ts";
 
 const away = ".away";
 

@@ -15,14 +15,14 @@ import { cloneDisk, cloneUrl } from "../../local/network/levers.ts";
 import { nodeName, nodeUrl, rpcUrlOf } from "../../target/addresses.ts";
 import type { Layout } from "../../target/layout.ts";
 import { recordOfRunning } from "../../target/runningCluster.ts";
+import { copyInto, emptyFolder } from "../disks.ts";
 import {
   type Breakable,
   type CloneFaults,
   cloneReadyWithinMs,
   type DiskFaults,
   noSavedDiskError,
-} from "../breakable.ts";
-import { copyInto, emptyFolder } from "../disks.ts";
+} from "../faultInjector.ts";
 import { localAgents, type Starter } from "./agents.ts";
 import { observe } from "./observe.ts";
 

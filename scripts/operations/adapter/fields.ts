@@ -1,7 +1,7 @@
 /** Parses the requests of VeriFrame and Fog Compute clients. */
 import { z } from "zod";
 import { RefusedError } from "../../../node/client/errors.ts";
-import { vramInMb } from "../../../node/src/services/aliasAnswers.ts";
+import { vramInMb } from "../../../node/src/services/aliasResponses.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
 

@@ -2,7 +2,7 @@
 import { inBothCases } from "../../../node/src/http/routes/snakeCaseAnswers.ts";
 import type { ChainEvent } from "../../../node/src/services/events/tables.ts";
 import type { viewOf } from "../../../node/src/services/jobs/views.ts";
-import type { Worker } from "../../../node/src/services/workers/schema.ts";
+import type { Worker } from "../../../node/src/services/market/workers.ts";
 
 type Job = ReturnType<typeof viewOf>;
 

@@ -9,7 +9,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { nullIfLacking, viemAt } from "../../lib/viem.ts";
-import { formatDuration } from "../governance/ask.ts";
+import { formatDuration } from "../governance/readView.ts";
 import { union } from "./chooseDeployment.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
 import { kmsReader } from "./kms.ts";

@@ -13,7 +13,7 @@ import type { Result } from "../../lib/command.ts";
 import { fetchedFoundryProgram } from "../../lib/foundry.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { formatFollowUpOptions } from "../governance/again.ts";
+import { formatFollowUpOptions } from "../governance/followUpOptions.ts";
 import { buildTemplate } from "../release/appCompose.ts";
 import { computeComposeHash } from "../release/composeHash.ts";
 import { type Release, readReleases } from "../release/records.ts";

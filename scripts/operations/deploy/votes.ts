@@ -1,7 +1,7 @@
 /** The governance that owns a deployment's contract, or will own it: its contracts, and the proposals that it needs. */
 import { computeTimelockAddress, governanceCreations } from "../../contracts/governance.ts";
 import { formatProposeCommand } from "../../contracts/proposal.ts";
-import { formatFollowUpOptions } from "../governance/again.ts";
+import { formatFollowUpOptions } from "../governance/followUpOptions.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
 import type { Step } from "./planTypes.ts";

@@ -18,9 +18,9 @@ import { readJson } from "../../lib/readJson.ts";
 import { failed, ok, type VerificationStep } from "../receipts/certificate.ts";
 import { verifyProof } from "../receipts/proof.ts";
 import type { SavedRoster } from "../receipts/roster.ts";
+import { requireAttested } from "../verify/attestedStatement.ts";
 import type { ClusterOnChain } from "../verify/contract.ts";
 import type { AttestationPolicy } from "../verify/evidenceTypes.ts";
-import { requireAttested } from "../verify/vouched.ts";
 import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
 

@@ -13,8 +13,8 @@ import { host } from "../../target/ports.ts";
 import { connectTls } from "../../target/tls.ts";
 import { listen, pipeSockets } from "../connect/tunnel.ts";
 import type { Cluster } from "./open.ts";
+import type { Port } from "./specOptions.ts";
 import { fetchDeployment } from "./wait.ts";
-import type { Port } from "./wanted.ts";
 
 /** Timeout for a connection, before the next replica is tried, and for fetching the replicas' URLs. */
 const connectTimeoutMs = 3_000;

@@ -5,7 +5,7 @@ import { domainAt, exchange, openClient } from "../../target/client.ts";
 import { createFailover } from "../../target/failover.ts";
 import { findContract, findMembers } from "../../target/find.ts";
 import type { ClusterOptions } from "../../target/options.ts";
-import { type Key, sealFor } from "../jobs/seal.ts";
+import { type SealingKey, verifyKeyAndSeal } from "../jobs/seal.ts";
 import { parseMemberNames } from "./memberName.ts";
 
 export type Where = ClusterOptions & { readonly token?: string };

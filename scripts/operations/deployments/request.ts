@@ -1,7 +1,7 @@
 /** The spec that a command line requests. If the deployment exists, it keeps the fields that are not given. */
 import { isDeepStrictEqual } from "node:util";
 import { RefusedError } from "../../../node/client/index.ts";
-import { parseInput } from "../../../node/src/framework/expected.ts";
+import { parseInput } from "../../../node/src/framework/validation.ts";
 import { loginOwner } from "../../../node/src/services/deployments/registry.ts";
 import {
   type DeploymentSpec,
@@ -16,8 +16,8 @@ import type { SpecInput } from "./composeFile.ts";
 import { composeFields } from "./composeFile.ts";
 import { diffSpecs } from "./diff.ts";
 import type { Cluster } from "./open.ts";
+import type { DeploymentRequest } from "./specOptions.ts";
 import { fetchDeployment } from "./wait.ts";
-import type { DeploymentRequest } from "./wanted.ts";
 
 /**
  * Returns the request with its secrets sealed.

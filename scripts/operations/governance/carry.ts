@@ -3,9 +3,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { mention } from "../../lib/terminal.ts";
 import type { Step } from "../deploy/planTypes.ts";
-import { formatDuration, type GovernanceContext } from "./ask.ts";
 import type { Phase } from "./phases.ts";
 import { readPhase } from "./proposals.ts";
+import { formatDuration, type GovernanceContext } from "./readView.ts";
 import { planExecution, readSecondsUntilReady, readVoteTimes } from "./votes.ts";
 
 type ExecuteOptions = {

@@ -15,9 +15,9 @@ import { findChain, findMembers } from "../../target/find.ts";
 import { confirm } from "../deploy/confirm.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
 import type { Place } from "../jobs/open.ts";
-import { isOfEarlierRelease } from "./ask.ts";
-import { bookSource, type Source, sourceOf, sources } from "./sources.ts";
-import type { Following } from "./tasks.ts";
+import { isLegacyGovernance } from "./readView.ts";
+import { findJobBookSource, type Source, sources, toEventSource } from "./sources.ts";
+import type { FollowOptions } from "./tasks.ts";
 
 const callMsMax = 30_000;
 /** Members forget the events of the last contracts before they follow others. */

@@ -11,8 +11,8 @@ import { createLogCache, fetchHeader, readLogs } from "../../../node/src/service
 import type { Log } from "../../../node/src/services/events/seals.ts";
 import type { ReadPosition } from "../../../node/src/services/events/tables.ts";
 import { proposerMark } from "../../../node/src/services/governance/proposals.ts";
-import { type Address, type GovernanceContext, readChainTime, readView } from "./ask.ts";
 import { type Phase, phases } from "./phases.ts";
+import { type Address, type GovernanceContext, readChainTime, readView } from "./readView.ts";
 
 /** A call that is made if the proposal passes. */
 export type Call = { readonly to: Address; readonly value: bigint; readonly data: Address };

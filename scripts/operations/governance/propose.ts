@@ -16,14 +16,14 @@ import type { Step } from "../deploy/planTypes.ts";
 import { describeTransactionError } from "../deploy/refusal.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
 import { cast } from "../deploy/signer.ts";
+import { type Call, readVoteStart } from "./proposals.ts";
 import {
   type Address,
   formatTokens,
   type GovernanceContext,
   readChainTime,
   readView,
-} from "./ask.ts";
-import { type Call, readVoteStart } from "./proposals.ts";
+} from "./readView.ts";
 import { findRuleViolation } from "./rules.ts";
 import type { ProposalOptions } from "./tasks.ts";
 

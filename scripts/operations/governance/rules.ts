@@ -8,8 +8,8 @@ import {
   clusterStakingAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { nullIfLacking } from "../../lib/viem.ts";
-import { type Address, type GovernanceContext, readChainTime, readView } from "./ask.ts";
 import type { Call } from "./proposals.ts";
+import { type Address, type GovernanceContext, readChainTime, readView } from "./readView.ts";
 
 const views = {
   votingDelay: AbiFunction.fromAbi(clusterGovernorAbi, "votingDelay"),

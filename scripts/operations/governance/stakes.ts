@@ -13,7 +13,7 @@ import {
   isLegacyGovernance,
   readChainTime,
   readView,
-} from "./ask.ts";
+} from "./readView.ts";
 import type { Staking } from "./tasks.ts";
 
 /** Gas limits of whole transactions. */

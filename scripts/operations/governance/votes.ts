@@ -2,14 +2,14 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import type { Step } from "../deploy/planTypes.ts";
+import { findProposalByPrefix, readPhase, readVoteStart } from "./proposals.ts";
 import {
   type Address,
   formatDuration,
   type GovernanceContext,
   readChainTime,
   readView,
-} from "./ask.ts";
-import { findProposalByPrefix, readPhase, readVoteStart } from "./proposals.ts";
+} from "./readView.ts";
 import { createStep } from "./stakes.ts";
 import { type Side, sides } from "./tasks.ts";
 

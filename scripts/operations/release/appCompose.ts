@@ -9,7 +9,7 @@
  * @see dstack: `AppCompose` in dstack-types; https://github.com/Dstack-TEE/dstack
  */
 import { readConfig } from "../../../node/src/config/config.ts";
-import { hostSettableVariables } from "../../../node/src/config/leftToHost.ts";
+import { hostSettableVariables } from "../../../node/src/config/hostVariables.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "./composeHash.ts";
 import { findMemoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";

@@ -11,7 +11,7 @@ import { createHash } from "node:crypto";
 import {
   findForbiddenHostVariables,
   hostSettableVariables,
-} from "../../../node/src/config/leftToHost.ts";
+} from "../../../node/src/config/hostVariables.ts";
 import { splitLines } from "../../../node/src/textFile.ts";
 
 /** @returns 64 hex digits, without 0x, as dstack spells it */

@@ -15,8 +15,8 @@ import {
 import { readDamageId } from "../../../node/src/storage/damageMark.ts";
 import { makeSalt, sha256Bytes, sha256Chain } from "../../../node/src/storage/digest.ts";
 import { StorageError } from "../../../node/src/storage/faults.ts";
-import { readLegacyLog } from "../../../node/src/storage/firstRelease.ts";
 import { legacyFormatVersion } from "../../../node/src/storage/format.ts";
+import { readLegacyLog } from "../../../node/src/storage/legacyLog.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { readLog } from "../../../node/src/storage/recovery.ts";
 import { listSegments } from "../../../node/src/storage/scan.ts";
@@ -28,7 +28,7 @@ import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
 import { listValueFiles } from "./directoryValues.ts";
-import { type LegacyCounter, replayLegacyCounter } from "./formerCounter.ts";
+import { type LegacyCounter, replayLegacyCounter } from "./legacyCounter.ts";
 
 export type DirectoryState = {
   /** The node's directory that was read. */

@@ -1,7 +1,7 @@
 /** Sends requests to the members of a cluster, or of any etcd, over its JSON API. */
 
 import { createSecureContext } from "node:tls";
-import { bodyOf } from "../../../node/src/runtime/calls/answerTo.ts";
+import { readResponseBody } from "../../../node/src/runtime/calls/httpResponse.ts";
 import { readPem } from "../../../node/src/textFile.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { createFailover, MemberError, UnknownOutcomeError } from "../../target/failover.ts";
@@ -78,7 +78,7 @@ export async function openEtcd(access: Access): Promise<Etcd> {
       },
       signal: AbortSignal.any([signal, AbortSignal.timeout(callTimeoutMs)]),
     });
-    const text = (await bodyOf(response, answerBytesMax)).toString("utf8");
+    const text = (await readResponseBody(response, answerBytesMax)).toString("utf8");
     return { url, status: response.statusCode ?? 0, text };
   }
 

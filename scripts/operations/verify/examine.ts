@@ -11,7 +11,6 @@ import type { ClusterOnChain } from "./contract.ts";
 import { type Appraisal, appraise, missingEvidenceFindings } from "./evidence.ts";
 import type { AttestationPolicy } from "./evidenceTypes.ts";
 import { type Finding, failed, hasFailed, skipped } from "./finding.ts";
-import type { ClusterResponses, MemberResponses } from "./gather.ts";
 import {
   compareLogs,
   type LogComparison,
@@ -19,6 +18,7 @@ import {
   verifyCheckpointSignatures,
 } from "./logRoot.ts";
 import { type AttestationResponse, logPageSchema } from "./node.ts";
+import type { ClusterResponses, MemberResponses } from "./queryMembers.ts";
 import { checkRoster } from "./roster.ts";
 
 export type MemberVerdict = {

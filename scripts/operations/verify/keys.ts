@@ -13,9 +13,9 @@ import {
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import { DisprovedError, requireAttested } from "./attestedStatement.ts";
 import { createCollateralSource } from "./collateral.ts";
 import { openContract } from "./contract.ts";
-import { DisprovedError, requireAttested } from "./vouched.ts";
 
 export type Trusted = {
   /** An endpoint of the chain, and the membership contract there. */

@@ -16,8 +16,8 @@ import { openFolders, workerId } from "./folders.ts";
 import { createLogSender } from "./log.ts";
 import type { Market } from "./market.ts";
 import { appendFileList, outputMax, readOutput } from "./output.ts";
+import { createPauseControl, type PauseControl } from "./pauseControl.ts";
 import type { Program, RunningProgram, Task } from "./program.ts";
-import { createPauseControl, type PauseControl } from "./rest.ts";
 
 export type Attempt = {
   readonly job: string;

@@ -9,7 +9,7 @@ import { reasonOf } from "../../lib/failure.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { type Account, fundOnDevelopmentChain } from "../jobs/account.ts";
 import { hasVersion } from "../jobs/book.ts";
-import { settleJob } from "../jobs/finish.ts";
+import { settleJob } from "../jobs/settleJob.ts";
 import type { Market } from "./market.ts";
 
 export type EarningsContext = {

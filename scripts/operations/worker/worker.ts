@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { RefusedError } from "../../../node/client/index.ts";
 import type { Description } from "../../../node/src/services/jobs/schema.ts";
-import type { Capabilities } from "../../../node/src/services/workers/schema.ts";
+import type { Capabilities } from "../../../node/src/services/market/workers.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { type Attempt, type AttemptOptions, type Outcome, startAttempt } from "./attempt.ts";
 import type { Policy } from "./device/policy.ts";

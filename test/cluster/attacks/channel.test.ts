@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import { connect } from "node:tls";
 import { afterAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
-import { pinOf } from "../../../scripts/operations/verify/channel.ts";
+import { formatPin } from "../../../scripts/operations/verify/channel.ts";
 import { findBasePort } from "../../../scripts/target/ports.ts";
 import { get } from "../../../scripts/target/request.ts";
 import { type Document, type Member, run } from "../../scripts/commands/verify/run.ts";

@@ -75,7 +75,7 @@ export const canteen: readonly Row[] = [
       const { wallet } = (await read("/status", third)).node;
       expect(await read("/members")).toEqual(having({ wallet, endpoint: urlOf(third) }));
     },
-    elsewhere("test/node/config/otherNames.test.ts", "options win over variables"),
+    elsewhere("test/node/config/aliases.test.ts", "options win over variables"),
     elsewhere("test/node/services/deployments/member/engine.test.ts", "that is told to lend"),
   ),
   row(

@@ -119,7 +119,7 @@ export const lamda: readonly Row[] = [
     async () => {
       expect(logOf(third)).toContain("NATS_URL: ignored; ");
     },
-    elsewhere("test/node/config/otherNames.test.ts", "gets one warning"),
+    elsewhere("test/node/config/aliases.test.ts", "gets one warning"),
   ),
   row("L11", "services are switched off one by one", async () => {
     expect(await ask("GET /flags")).toMatchObject({ status: 404 });

@@ -15,7 +15,7 @@ import { computeJobAddresses } from "../../../scripts/contracts/jobBook.ts";
 import { receiptOf } from "../../../scripts/lib/viem.ts";
 import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operations/jobs/account.ts";
 import { fundJob } from "../../../scripts/operations/jobs/book.ts";
-import { settleJob } from "../../../scripts/operations/jobs/finish.ts";
+import { settleJob } from "../../../scripts/operations/jobs/settleJob.ts";
 import { openMarket } from "../../../scripts/operations/worker/market.ts";
 import { once } from "./row.ts";
 import {

@@ -7,7 +7,7 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
-import { readResponseBody, waitForResponse } from "../../../node/src/runtime/calls/answerTo.ts";
+import { readResponseBody, waitForResponse } from "../../../node/src/runtime/calls/httpResponse.ts";
 import { main as admission } from "../../../scripts/commands/admission.ts";
 import { main as workload } from "../../../scripts/commands/workload.ts";
 import { createContentClient } from "../../../scripts/operations/worker/content.ts";

@@ -1,7 +1,7 @@
 /** Requests generated from the routes' parameters: valid, almost valid, and random. */
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { byMax } from "../../../node/src/stateMachine/counter.ts";
+import { byMax } from "../../../node/src/stateMachine/legacyCounter.ts";
 import { runs } from "../support/runs.ts";
 import { type Answer, expectDocumented, readAnswers } from "./answers.ts";
 import { converse } from "./client.ts";

@@ -2,7 +2,7 @@
 import type { Command } from "../../../node/src/framework/command.ts";
 import { httpLimits, startHttp } from "../../../node/src/http/server.ts";
 import type { ServerTls } from "../../../node/src/http/tls.ts";
-import type { NodeApi } from "../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../node/src/runtime/nodeApi.ts";
 import { type Asked, fixture } from "../../node/http/fixture.ts";
 
 /** Short limits, so that unfinished requests end soon. */

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { readConfig, variableNames } from "../../../node/src/config/config.ts";
-import { hostSettableVariables } from "../../../node/src/config/leftToHost.ts";
+import { hostSettableVariables } from "../../../node/src/config/hostVariables.ts";
 
 const textOf = (path: string) => readFileSync(join(import.meta.dirname, "../../..", path), "utf8");
 const sorted = (names: readonly string[]) => [...names].sort();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { HttpOptions } from "../../../node/src/http/server.ts";
-import type { NodeApi } from "../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../node/src/runtime/nodeApi.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { fixture, status } from "./fixture.ts";
 import { host, start as startWith } from "./wire.ts";

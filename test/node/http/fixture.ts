@@ -4,17 +4,17 @@ import { bootKey, memberId } from "../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../node/src/errors.ts";
 import type { AppOptions } from "../../../node/src/http/routes/endpoint.ts";
 import { CallError, withCallFaults } from "../../../node/src/runtime/calls/calls.ts";
-import type { CallFault, Log } from "../../../node/src/runtime/ports.ts";
-import type { SignedStateProof } from "../../../node/src/runtime/proofs/proof.ts";
-import type { ProofFault } from "../../../node/src/runtime/proofs/proofs.ts";
-import type { Receipt } from "../../../node/src/runtime/proofs/receipt.ts";
-import type { ReceiptFault } from "../../../node/src/runtime/proofs/receipts.ts";
 import type {
   Attestation,
   LiveReport,
   NodeApi,
   NodeStatus,
-} from "../../../node/src/runtime/service.ts";
+} from "../../../node/src/runtime/nodeApi.ts";
+import type { CallFault, Log } from "../../../node/src/runtime/ports.ts";
+import type { SignedStateProof } from "../../../node/src/runtime/proofs/proof.ts";
+import type { ProofFault } from "../../../node/src/runtime/proofs/proofs.ts";
+import type { Receipt } from "../../../node/src/runtime/proofs/receipt.ts";
+import type { ReceiptFault } from "../../../node/src/runtime/proofs/receipts.ts";
 import { aliases } from "../../../node/src/services/aliases.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";

@@ -6,7 +6,7 @@ import { onTestFinished } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
 import { type HttpOptions, startHttp } from "../../../node/src/http/server.ts";
 import type { ServerTls } from "../../../node/src/http/tls.ts";
-import type { NodeApi } from "../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../node/src/runtime/nodeApi.ts";
 import { fixture } from "./fixture.ts";
 
 export const host = "127.0.0.1";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Send, Write } from "../../../node/src/consensus/effect.ts";
 import { append, compact, logAfter, origin } from "../../../node/src/consensus/state/log.ts";
 import { createGroupWriter, heldSendsMax } from "../../../node/src/runtime/groupWriter.ts";
-import { closedError } from "../../../node/src/storage/persistence.ts";
+import { closedError } from "../../../node/src/storage/writeRetrier.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { b } from "../consensus/boots.ts";
 import { reportOf } from "../consensus/support.ts";

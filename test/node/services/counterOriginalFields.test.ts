@@ -7,7 +7,7 @@ import type {
   LogRecord,
   MemberStatus,
   NodeApi,
-} from "../../../node/src/runtime/service.ts";
+} from "../../../node/src/runtime/nodeApi.ts";
 import { loadBuiltIn, nothingOutside } from "../../../node/src/services/load.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { base64, client } from "../http/etcd/client.ts";

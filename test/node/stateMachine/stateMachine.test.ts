@@ -4,8 +4,8 @@ import {
   encodeRaiseVersion,
   perCallerKeysVersion,
 } from "../../../node/src/stateMachine/clusterVersion.ts";
-import { counterKey, parseCount } from "../../../node/src/stateMachine/counter.ts";
 import type { Handler } from "../../../node/src/stateMachine/handlerTypes.ts";
+import { counterKey, parseCount } from "../../../node/src/stateMachine/legacyCounter.ts";
 import { encodeIncrement, encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import {
   type CommandEntry,

@@ -11,7 +11,10 @@ import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import type { Boot, Hash } from "../../../node/src/consensus/state/ids.ts";
 import type { Replica, Step } from "../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../node/src/consensus/step.ts";
-import { findServingLeader, hasAppliedTermStart } from "../../../node/src/runtime/calls/leading.ts";
+import {
+  findServingLeader,
+  hasAppliedTermStart,
+} from "../../../node/src/runtime/calls/currentLeader.ts";
 import { createVersionRaiser } from "../../../node/src/runtime/state/clusterVersion.ts";
 import { createLeaseClock } from "../../../node/src/runtime/state/leaseClock.ts";
 import { VersionError } from "../../../node/src/stateMachine/clusterVersion.ts";

@@ -8,7 +8,7 @@ import http from "node:http";
 import https from "node:https";
 import querystring from "node:querystring";
 import { z } from "zod";
-import { waitForResponse } from "../../runtime/calls/answerTo.ts";
+import { waitForResponse } from "../../runtime/calls/httpResponse.ts";
 import { countJsonValues } from "../../runtime/lib/jsonValues.ts";
 import { printable } from "../../runtime/lib/printable.ts";
 import { ChainError, shortened, unreachable } from "../errors.ts";

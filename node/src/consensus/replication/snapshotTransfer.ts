@@ -4,6 +4,7 @@ import { frontierAt, rebaseFrontiers } from "../checkpoints/frontiers.ts";
 import type { Write } from "../effect.ts";
 import type { StateCaptured } from "../input.ts";
 import type { SnapshotAck, SnapshotChunk } from "../message.ts";
+import { allocate } from "../state/allocate.ts";
 import type { Boot, BootKey } from "../state/ids.ts";
 import {
   append,
@@ -32,7 +33,6 @@ import {
   stay,
   withProgress,
 } from "../state/replica.ts";
-import { allocate } from "../state/room.ts";
 import type { Snapshot } from "../state/snapshot.ts";
 import { haltIfReplaced, updateStatus } from "./commit.ts";
 import { recordLeaderContact } from "./follow.ts";

@@ -3,13 +3,13 @@
  * that key. An intermediary learns nothing that is useful without the private key.
  */
 import { createPublicKey, type KeyObject } from "node:crypto";
-import type { NodeApi } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { readRoles } from "../../stateMachine/etcd/rights.ts";
+import { credentialLifetimeMs } from "../credentials/lifetime.ts";
 import { callMsMax } from "../etcd/context.ts";
 import { ensureSharedSecret } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
-import { credentialLifetimeMs } from "./lifetime.ts";
 import { createNonces } from "./nonces.ts";
 import { type CertifyClient, deriveAuthorityKey, toCertificateSubject } from "./workloads.ts";
 

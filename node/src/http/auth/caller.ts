@@ -1,7 +1,7 @@
 /** Identifies the sender of a request, and finds its rights in the store. */
 import { TLSSocket } from "node:tls";
 import { CallError } from "../../runtime/calls/calls.ts";
-import type { Consistency, MayRead, NodeApi } from "../../runtime/service.ts";
+import type { Consistency, MayRead, NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError, isDenial } from "../../stateMachine/etcd/errors.ts";
 import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
 import { type Rights, rightsOf } from "../../stateMachine/etcd/rights.ts";

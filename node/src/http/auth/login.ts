@@ -14,7 +14,7 @@ import * as Address from "ox/Address";
 import * as PersonalMessage from "ox/PersonalMessage";
 import { getErrorMessage, quoted } from "../../errors.ts";
 import { CallError, overloaded } from "../../runtime/calls/calls.ts";
-import type { NodeApi } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import {
   type CallContract,

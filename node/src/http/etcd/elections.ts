@@ -4,18 +4,18 @@
  */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
+import * as schema from "../../stateMachine/etcd/concurrencySchema.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { readValues, toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
-import * as schema from "../../stateMachine/etcd/queueSchema.ts";
 import { deleteRangeRequest } from "../../stateMachine/etcd/schema.ts";
 import { noBytes } from "../../store/bytes.ts";
 import { visitKeys } from "../../store/keyspace.ts";
 import type { Version } from "../../store/version.ts";
 import { readWithRights } from "./context.ts";
+import { deleteOp, enqueueAndWait, executeIfHeld, getQueueInterval, putOp } from "./lockQueue.ts";
 import { type Method, method } from "./method.ts";
 import { deleteRange } from "./methods.ts";
-import { deleteOp, enqueueAndWait, executeIfHeld, getQueueInterval, putOp } from "./queue.ts";
 
 const blockingMethod = (each: Method): Method => ({ ...each, isBlocking: true });
 

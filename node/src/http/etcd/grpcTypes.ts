@@ -1,5 +1,5 @@
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import type { Count, Observe } from "../../runtime/ports.ts";
-import type { NodeApi } from "../../runtime/service.ts";
 import type { FindClient } from "../clientAddress.ts";
 import type { RateLimit } from "../load/rateLimit.ts";
 import type { LazySignal } from "./callSignal.ts";

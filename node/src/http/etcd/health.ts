@@ -5,7 +5,7 @@
  * @see https://github.com/grpc/grpc/blob/master/doc/health-checking.md
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { NodeApi } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { message, oneOf, text, type ValueOf } from "../../stateMachine/etcd/message.ts";
 import { toAbortSignal } from "./callSignal.ts";

@@ -1,8 +1,9 @@
 /** etcd's Election/Observe: streams the leader of an election, and each value that a leader proclaims, in order. */
+
+import { type leaderRequest, leaderResponse } from "../../stateMachine/etcd/concurrencySchema.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { readValues, toKeyValue } from "../../stateMachine/etcd/keyValues.ts";
 import { create, type ValueOf } from "../../stateMachine/etcd/message.ts";
-import { type leaderRequest, leaderResponse } from "../../stateMachine/etcd/queueSchema.ts";
 import {
   type KeyValue,
   type WatchResponse,
@@ -14,7 +15,7 @@ import { visitInSteps } from "../../store/keyspace.ts";
 import { sortSteps } from "../../store/steps.ts";
 import type { Version } from "../../store/version.ts";
 import { type Call, createResponseHeader, readInSteps } from "./context.ts";
-import { getQueueInterval } from "./queue.ts";
+import { getQueueInterval } from "./lockQueue.ts";
 import type { ResponseStream, StreamHandler } from "./streamTypes.ts";
 import { watch } from "./watch.ts";
 

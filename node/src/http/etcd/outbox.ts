@@ -1,7 +1,8 @@
 /** Keeps the responses of a streaming call in order while a long one is being sent. */
-import { createResponseBudget } from "./answerRoom.ts";
+
 import type { CallSignal } from "./callSignal.ts";
 import type { ResponseConsumer } from "./context.ts";
+import { createResponseBudget } from "./responseBudget.ts";
 import { type BacklogEntry, sendBacklog } from "./sendBacklog.ts";
 import type { ResponseStream } from "./streamTypes.ts";
 

@@ -3,7 +3,7 @@
  * its leader refuses them, and ends their streams, so that the client can go to another member.
  */
 
-import type { NodeApi } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 
 type End = (error: EtcdError) => void;

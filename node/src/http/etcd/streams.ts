@@ -1,8 +1,8 @@
 /** The streaming calls of etcd's API. gRPC and the JSON gateway share them. */
 
+import { leaderRequest, leaderResponse } from "../../stateMachine/etcd/concurrencySchema.ts";
 import { snapshotRequest, snapshotResponse } from "../../stateMachine/etcd/maintenanceSchema.ts";
 import type { Message } from "../../stateMachine/etcd/message.ts";
-import { leaderRequest, leaderResponse } from "../../stateMachine/etcd/queueSchema.ts";
 import * as schema from "../../stateMachine/etcd/schema.ts";
 import type { Call } from "./context.ts";
 import { healthRequest, healthResponse, watchHealth } from "./health.ts";

@@ -7,7 +7,7 @@
  * says.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
-import type { Consistency, NodeApi } from "../../runtime/service.ts";
+import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import {
   isEnabled,
@@ -20,8 +20,8 @@ import {
 } from "../../stateMachine/etcd/rights.ts";
 import { authSecretCommand, headerResponse } from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, toBytes } from "../../store/bytes.ts";
-import { findCertificateUser } from "../auth/certificate.ts";
-import { credentialLifetimeMs, isUnexpired } from "../auth/lifetime.ts";
+import { findCertificateUser } from "../credentials/certificate.ts";
+import { credentialLifetimeMs, isUnexpired } from "../credentials/lifetime.ts";
 import { connectionOf } from "../streamSocket.ts";
 import type { Call } from "./context.ts";
 import { executeCommand } from "./method.ts";

@@ -6,7 +6,7 @@
  */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
-import type { NodeApi } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { isEnabled, type Lookup } from "../../stateMachine/etcd/rights.ts";
 import type { Steps } from "../../store/steps.ts";
 import { areCurrent } from "./watchRights.ts";

@@ -2,7 +2,7 @@
 import { ClusterError } from "../../errors.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { createCommandBudget } from "../../runtime/calls/commandBudget.ts";
-import type { NodeApi, Room } from "../../runtime/service.ts";
+import type { NodeApi, Room } from "../../runtime/nodeApi.ts";
 import {
   type ConcurrencyBounds,
   type ConcurrencyLimit,

@@ -10,7 +10,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { isIP } from "node:net";
 import { TLSSocket } from "node:tls";
 import { quoted } from "../../errors.ts";
-import type { NodeApi } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { connectionOf } from "../streamSocket.ts";
 import { RequestError } from "./problem.ts";
 

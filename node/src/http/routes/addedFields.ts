@@ -4,7 +4,7 @@ import type { AddedFieldsContext, RespondingNode } from "../../framework/addedFi
 import type { AnyService } from "../../framework/anyService.ts";
 import { executeQuery } from "../../framework/query.ts";
 import { runWithServiceDeadline } from "../../runtime/hosting/serviceHost.ts";
-import type { NodeApi } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { identify, type RequestCredentials } from "../etcd/tokens.ts";
 
 /** A request at this node. `shown` has the caller's credentials. */

@@ -6,7 +6,7 @@
  */
 import { readFileSync } from "node:fs";
 import { quoted } from "../../errors.ts";
-import type { NodeApi } from "../../runtime/service.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import type { Answer } from "../message/answer.ts";
 import { RequestError } from "../message/problem.ts";
 

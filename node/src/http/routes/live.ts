@@ -10,8 +10,8 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { printable } from "../../runtime/lib/printable.ts";
+import type { LiveReport, NodeApi } from "../../runtime/nodeApi.ts";
 import type { Count } from "../../runtime/ports.ts";
-import type { LiveReport, NodeApi } from "../../runtime/service.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 
 export const livePath = "/ws/metrics";

@@ -8,8 +8,8 @@ import { z } from "zod";
 import { term } from "../../consensus/state/ids.ts";
 import type { Request } from "../../stateMachine/request.ts";
 import { batched } from "../lib/batched.ts";
+import type { CommandResult } from "../nodeApi.ts";
 import type { PeerRequest, PeerResponse } from "../ports.ts";
-import type { CommandResult } from "../service.ts";
 import { CallError } from "./calls.ts";
 
 export const keepAliveService = "dstack-cluster-keep-alives";

@@ -5,7 +5,7 @@
  * No other member has a leader meanwhile, so that wait counts less.
  */
 import type { Replica } from "../../consensus/state/replica.ts";
-import { hasConfirmedLeader } from "./leading.ts";
+import { hasConfirmedLeader } from "./currentLeader.ts";
 
 export type LeaderLoss = {
   /** Call this several times a second. */

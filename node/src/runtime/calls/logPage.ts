@@ -3,8 +3,8 @@
 import type { Entry } from "../../consensus/state/entry.ts";
 import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
-import { counterKey } from "../../stateMachine/counter.ts";
-import type { LogPage, LogRecord, MayRead } from "../service.ts";
+import { counterKey } from "../../stateMachine/legacyCounter.ts";
+import type { LogPage, LogRecord, MayRead } from "../nodeApi.ts";
 import { describePayload } from "./describe.ts";
 
 /** A part of the log: at most `limit` entries from index `from` on. */

@@ -10,7 +10,7 @@
 import type { Replica } from "../../consensus/state/replica.ts";
 import type { Member, StateAge } from "../memberTypes.ts";
 import type { ReadIndex } from "./calls.ts";
-import { hasConfirmedLeader, leads, reachableLeader } from "./leading.ts";
+import { hasConfirmedLeader, leads, reachableLeader } from "./currentLeader.ts";
 
 export type StateAgeOptions = {
   readonly replica: () => Replica;

@@ -12,12 +12,12 @@ import { type Host, toRequest } from "../../framework/command.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
 import type { EffectContext } from "../../framework/service.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
-import type { ServingLeader } from "../calls/leading.ts";
+import type { ServingLeader } from "../calls/currentLeader.ts";
 import type { Log } from "../ports.ts";
 import type { Replicated } from "../state/replicated.ts";
+import { createDutyQueue, type QueuedDuty } from "./dutyQueue.ts";
 import type { OpenSharedWallet } from "./sharedWallet.ts";
 import { createTransact, type Transact, type TransactOptions } from "./transact.ts";
-import { createDutyQueue, type QueuedDuty } from "./waiting.ts";
 
 export type DutiesOptions = {
   readonly services: readonly AnyService[];

@@ -5,7 +5,7 @@
 
 import type { AnyService } from "../../framework/anyService.ts";
 import { readResult, toRequest } from "../../framework/command.ts";
-import { nextNonce, type PendingTransaction } from "../../framework/sent.ts";
+import { nextNonce, type PendingTransaction } from "../../framework/sentTransactions.ts";
 import type { Mined, Outgoing } from "../../framework/service.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
 import type { Replicated } from "../state/replicated.ts";

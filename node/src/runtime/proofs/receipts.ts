@@ -16,7 +16,7 @@ import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
 import { decodeOpenWrites, isWriteSet, type OpenWrite, withoutValues } from "../../store/writes.ts";
 import { CallError } from "../calls/calls.ts";
 import { mayKnowAuthor } from "../calls/describe.ts";
-import type { MayRead } from "../service.ts";
+import type { MayRead } from "../nodeApi.ts";
 import { type Certificates, toPrefixedHex } from "./certificates.ts";
 import type { Receipt } from "./receipt.ts";
 import { createSubtreeCache, type SubtreeMemory } from "./subtrees.ts";

@@ -2,9 +2,9 @@
 
 import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
+import type { ContractSummary, LiveReport, PeerLink, Unanchored } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { ChainView } from "../ports.ts";
-import type { ContractSummary, LiveReport, PeerLink, Unanchored } from "../service.ts";
 import { memberStatuses, peerStatuses } from "./memberReport.ts";
 import { getHealth, getNodeStatus } from "./report.ts";
 

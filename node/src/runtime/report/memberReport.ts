@@ -3,10 +3,10 @@ import type { BootKey, MemberId } from "../../consensus/state/ids.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
 import { asLeader, type Peer, type Replica } from "../../consensus/state/replica.ts";
 import type { Verdict } from "../attestation.ts";
-import { servingLeaderId } from "../calls/leading.ts";
+import { servingLeaderId } from "../calls/currentLeader.ts";
+import type { MemberStatus, PeerStatus } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { MemberRecord } from "../ports.ts";
-import type { MemberStatus, PeerStatus } from "../service.ts";
 
 /** @returns null until the contract has been read */
 export function memberStatuses(

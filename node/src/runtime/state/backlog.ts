@@ -6,7 +6,7 @@
  */
 import type { Snapshot } from "../../consensus/state/snapshot.ts";
 import type { Steps } from "../../store/steps.ts";
-import { type ProgressCallback, runInTurns } from "../lib/inTurns.ts";
+import { type ProgressCallback, runInTurns } from "../lib/runInTurns.ts";
 
 /** Does as much of the work as one turn allows. @returns whether it is finished */
 export type Work = () => boolean;

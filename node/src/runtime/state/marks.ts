@@ -9,7 +9,7 @@ import type { StateMachine } from "../../stateMachine/stateMachine.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import type { StateProof } from "../../store/stateHash.ts";
 import type { Steps } from "../../store/steps.ts";
-import { runInTurns } from "../lib/inTurns.ts";
+import { runInTurns } from "../lib/runInTurns.ts";
 
 /**
  * A checkpoint is in the log soon after its mark, and signed soon after that, so a few are enough.

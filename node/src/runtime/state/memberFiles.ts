@@ -6,7 +6,7 @@ import type { Replica } from "../../consensus/state/replica.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { listServiceKeys } from "../../framework/command.ts";
 import type { Journal, Log, Peers } from "../ports.ts";
-import { createDiskSpaceMonitor, type DiskSpaceMonitor } from "./diskRoom.ts";
+import { createDiskSpaceMonitor, type DiskSpaceMonitor } from "./diskSpaceMonitor.ts";
 import { createFileClient } from "./fileRequests.ts";
 import { createSnapshotFetcher, type SnapshotFetcher } from "./snapshotFetcher.ts";
 import type { StoreFiles } from "./storeFiles.ts";

@@ -4,7 +4,6 @@
  */
 import { randomUUID } from "node:crypto";
 import { ClusterError, getErrorMessage } from "../../errors.ts";
-import { parseInput } from "../../framework/expected.ts";
 import {
   type At,
   type Served,
@@ -14,6 +13,7 @@ import {
   value,
   z,
 } from "../../framework/service.ts";
+import { parseInput } from "../../framework/validation.ts";
 import { defaultDurationMs, type Load, measure, measured, settings, toLoad } from "./measure.ts";
 
 const guarded = { guarded: true } as const;

@@ -4,7 +4,7 @@
  * They sign the file's CID. There is no nonce, because sending it again only stores the same bytes again.
  */
 import type { Rows } from "../../framework/tables.ts";
-import { jobTables } from "../jobs/books.ts";
+import { jobTables } from "../jobs/tables.ts";
 import { address, type Signer, signCall, signerOf } from "../signed.ts";
 import { type Domain, typedCall } from "../typedCall.ts";
 

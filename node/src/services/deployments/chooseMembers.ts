@@ -1,8 +1,8 @@
 /** Chooses the members on which new replicas start. It changes nothing. */
 import type { Rows } from "../../framework/tables.ts";
-import type { Job, Worker } from "../jobs/plan/types.ts";
-import { plan, reasonFor } from "../jobs/plan.ts";
-import { strategyFor, type WithStrategies } from "../jobs/strategy.ts";
+import { plan, reasonFor } from "../scheduler/plan.ts";
+import { strategyFor, type WithStrategies } from "../scheduler/strategy.ts";
+import type { Job, Worker } from "../scheduler/types.ts";
 import { checkSealedRoom, type Question, type Verdict } from "./sealedRoom.ts";
 import { lostMs, memberSilenceMs } from "./silence.ts";
 import type { DeploymentSpec } from "./spec.ts";

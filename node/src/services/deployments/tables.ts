@@ -10,7 +10,7 @@ import {
 } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import { onChain } from "../events/handlers.ts";
-import { strategies } from "../jobs/strategy.ts";
+import { strategies } from "../scheduler/strategy.ts";
 import { sealedCapacity, verdict } from "./sealedCapacity/schema.ts";
 import { deploymentName, storedSpec } from "./spec.ts";
 

@@ -3,8 +3,8 @@ import * as AbiEvent from "ox/AbiEvent";
 import * as AbiParameters from "ox/AbiParameters";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
+import { requireNoOverlap } from "./abiOverlap.ts";
 import { type Declaration, type Parameter, parseDeclaration } from "./declaration.ts";
-import { requireNoOverlap } from "./plain.ts";
 import type { ChainEvent } from "./tables.ts";
 
 export type EncodedLog = { readonly topics: readonly string[]; readonly data: string };

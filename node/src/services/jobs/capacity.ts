@@ -1,7 +1,7 @@
 /** How much of the workers' offered capacity is used, day by day. */
 import { type TimerContext, table, z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
-import type { Worker } from "../workers/schema.ts";
+import type { Worker } from "../market/workers.ts";
 import { jobs, kept, lookup } from "./schema.ts";
 
 const hourMs = 3_600_000;

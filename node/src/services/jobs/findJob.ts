@@ -1,11 +1,17 @@
 /** Finds the job that a call is about. */
 import type { CommandContext } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
-import type { Worker } from "../workers/schema.ts";
-import { applyEvent, applyOverdueEvents, currentMoment, type JobTables, saveJob } from "./books.ts";
+import type { Worker } from "../market/workers.ts";
 import { type Event, isFinal } from "./lifecycle.ts";
 import { planSoon } from "./planning.ts";
 import type { Job } from "./schema.ts";
+import {
+  applyEvent,
+  applyOverdueEvents,
+  currentMoment,
+  type JobTables,
+  saveJob,
+} from "./tables.ts";
 import { startByMs } from "./tiers.ts";
 
 export type JobCall = Pick<

@@ -6,12 +6,12 @@
  */
 import { service, z } from "../../framework/service.ts";
 import { onEvents } from "../events/handlers.ts";
+import { choices, choicesIn, strategy } from "../scheduler/strategy.ts";
 import { envKey } from "../sealedEnv.ts";
 import { address, speakerOf, spoken } from "../signed.ts";
 import { readAmounts } from "./amounts.ts";
-import { createJob, describeJob, onJobBook } from "./begin.ts";
-import { jobTables } from "./books.ts";
 import { readCapacityUsage } from "./capacity.ts";
+import { createJob, describeJob, onJobBook } from "./createJob.ts";
 import { applyEventOrRefuse, findJob, findOwnJob, requireWorker, updateJob } from "./findJob.ts";
 import { leaseMs } from "./lifecycle.ts";
 import { appendLog, piece, position, readLog } from "./log.ts";
@@ -21,7 +21,7 @@ import { planningTimer, planSoon } from "./planning.ts";
 import { resultPaths } from "./resultNames.ts";
 import { withSchedules } from "./schedules.ts";
 import { cid, complete, order } from "./schema.ts";
-import { choices, choicesIn, strategy } from "./strategy.ts";
+import { jobTables } from "./tables.ts";
 import { noTotals, overview, overviewOf } from "./totals.ts";
 import { listed, newsOf, page, part, partOf, queueOf, viewOf, wanted } from "./views.ts";
 import { claim, heartbeat, heldBy, submit } from "./workerCalls.ts";

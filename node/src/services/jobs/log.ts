@@ -3,10 +3,10 @@
  * a change of leader. Positions count UTF-16 units from the start of one attempt.
  */
 import { type QueryContext, z } from "../../framework/service.ts";
-import { displayStatus, type JobTables, type jobTables, padDigits } from "./books.ts";
 import { type JobCall, refuseState } from "./findJob.ts";
 import { isHeld } from "./lifecycle.ts";
 import { type Job, pieceLengthMax } from "./schema.ts";
+import { displayStatus, type JobTables, type jobTables, padDigits } from "./tables.ts";
 
 /** An append rewrites only the last page. */
 const pageLength = 4_096;

@@ -4,14 +4,14 @@
  * Safety assumes: dstack gives the key only to members. Each relies on its own state to know who has claimed a job.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { parseInput } from "../../framework/expected.ts";
 import { fillRouteParams } from "../../framework/route.ts";
 import { type At, type Served, z } from "../../framework/service.ts";
+import { parseInput } from "../../framework/validation.ts";
 import { openEnv, privateKeyAt, sealEnv } from "../sealedEnv.ts";
 import { requireSignature, spoken } from "../signed.ts";
-import type { jobTables } from "./books.ts";
 import { isHeld } from "./lifecycle.ts";
 import type { Job } from "./schema.ts";
+import type { jobTables } from "./tables.ts";
 
 type MemberContext = At<typeof jobTables>;
 

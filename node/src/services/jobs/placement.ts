@@ -1,23 +1,23 @@
 /** Offers open jobs to workers by the plan, and ends overdue jobs. One timer serves all jobs. */
 import type { Rows } from "../../framework/tables.ts";
-import { isProven, type Worker } from "../workers/schema.ts";
+import { isProven, type Worker } from "../market/workers.ts";
+import { type Options, type Plan, plan, reasonFor } from "../scheduler/plan.ts";
+import { isAnyAble } from "../scheduler/requirements.ts";
+import { strategyFor, type WithStrategies } from "../scheduler/strategy.ts";
+import type { Worker as Host, Job as Planned } from "../scheduler/types.ts";
+import { requireJob } from "./findJob.ts";
+import { findWorkerAllowedToRetry, listExhaustedWorkers, listPastWorkers } from "./lifecycle.ts";
+import { deleteOldLogs } from "./log.ts";
+import { planSoon } from "./planning.ts";
+import { review } from "./postponed.ts";
+import type { Job } from "./schema.ts";
 import {
   applyEvent,
   applyOverdueEvents,
   currentMoment,
   type JobTables,
   padDigits,
-} from "./books.ts";
-import { requireJob } from "./findJob.ts";
-import { findWorkerAllowedToRetry, listExhaustedWorkers, listPastWorkers } from "./lifecycle.ts";
-import { deleteOldLogs } from "./log.ts";
-import { isAnyAble } from "./plan/requirements.ts";
-import type { Worker as Host, Job as Planned } from "./plan/types.ts";
-import { type Options, type Plan, plan, reasonFor } from "./plan.ts";
-import { planSoon } from "./planning.ts";
-import { review } from "./postponed.ts";
-import type { Job } from "./schema.ts";
-import { strategyFor, type WithStrategies } from "./strategy.ts";
+} from "./tables.ts";
 
 /** The tables that a plan needs, for commands and queries alike. */
 export type PlanTables = WithStrategies & {

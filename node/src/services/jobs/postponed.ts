@@ -5,10 +5,11 @@
  * then it is like a funded job whose description is still to come. So members and workers of earlier releases neither
  * begin it too soon, nor need to know why it waited.
  */
-import { applyEvent, type JobTables, padDigits, toBucket, writeWithHistory } from "./books.ts";
+
 import type { JobCall } from "./findJob.ts";
 import { isFinal } from "./lifecycle.ts";
 import { type Description, inputsMax, type Job, type Order, type Postponement } from "./schema.ts";
+import { applyEvent, type JobTables, padDigits, toBucket, writeWithHistory } from "./tables.ts";
 import { startByMs } from "./tiers.ts";
 import { namesOf, postponementOf } from "./views.ts";
 

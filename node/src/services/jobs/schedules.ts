@@ -4,12 +4,12 @@
  */
 import { type Service, type Timer, z } from "../../framework/service.ts";
 import { speakerOf, spoken } from "../signed.ts";
-import { createJob } from "./begin.ts";
-import { applyOverdueEvents, currentMoment, type JobTables, type jobTables } from "./books.ts";
 import { calendarExpected, isTimeZone, nextDueTime, parseCalendar } from "./calendar.ts";
+import { createJob } from "./createJob.ts";
 import { type JobCall, requireChainTime } from "./findJob.ts";
 import { isHeld } from "./lifecycle.ts";
 import { complete, type Schedule, scheduledJob } from "./schema.ts";
+import { applyOverdueEvents, currentMoment, type JobTables, type jobTables } from "./tables.ts";
 
 const open = true;
 const schedulesMax = 100;

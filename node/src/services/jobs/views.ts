@@ -4,10 +4,10 @@ import { type QueryContext, z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import type { Steps } from "../../store/steps.ts";
 import { address } from "../signed.ts";
-import { displayStatus, type jobTables } from "./books.ts";
 import { requireJob } from "./findJob.ts";
 import { isFinal } from "./lifecycle.ts";
 import { type Job, type Postponement, status } from "./schema.ts";
+import { displayStatus, type jobTables } from "./tables.ts";
 
 type Tables = QueryContext<typeof jobTables, unknown, unknown>;
 type Described = Pick<Tables, "jobs" | "lookup" | "descriptions" | "postponed" | "resultNames">;

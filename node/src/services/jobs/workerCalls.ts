@@ -1,6 +1,6 @@
 /** The calls of a worker that has a job. */
-import { isProven } from "../workers/schema.ts";
-import { applyEvent, type JobTables, saveJob } from "./books.ts";
+import { isProven } from "../market/workers.ts";
+import { strategyFor } from "../scheduler/strategy.ts";
 import {
   applyEventOrRefuse,
   findJob,
@@ -12,7 +12,7 @@ import { isFinal, leaseMs, newLease } from "./lifecycle.ts";
 import { whyNot } from "./placement.ts";
 import { agreeOnNames, type Submission } from "./replication.ts";
 import type { Job } from "./schema.ts";
-import { strategyFor } from "./strategy.ts";
+import { applyEvent, type JobTables, saveJob } from "./tables.ts";
 
 /** @returns the job with its new fence; calls with an older fence are refused from now on */
 export function claim(c: JobTables & JobCall, by: string): Job {

@@ -1,7 +1,7 @@
 /** The tables in PostgreSQL, and the format of their rows. */
 import type { Change } from "../../framework/changeTypes.ts";
 import { onChain } from "../events/tables.ts";
-import { displayStatus, jobTables } from "../jobs/books.ts";
+import { displayStatus, jobTables } from "../jobs/tables.ts";
 
 /** Keyed by the tables' names in PostgreSQL. */
 export const fields = {

@@ -1,7 +1,7 @@
 /** Relays encrypted requests from clients to other members, and to nobody else. It learns who asks, but not what. */
 import { getErrorMessage } from "../../errors.ts";
+import { createFairLimiter } from "../../framework/fairLimiter.ts";
 import type { Served } from "../../framework/service.ts";
-import { createFairLimiter } from "../../framework/shares.ts";
 import { mediaTypes, sealedBytesMax } from "./encapsulation.ts";
 import type { Gateway } from "./gateway.ts";
 import { doesRelay, handOver, type MemberContext, type Traffic } from "./members.ts";

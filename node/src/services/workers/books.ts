@@ -7,8 +7,8 @@ import { parameterChanges } from "../governance/tables.ts";
 import { capacity } from "../jobs/capacity.ts";
 import { nextPlanning } from "../jobs/planning.ts";
 import { jobs, lookup } from "../jobs/schema.ts";
+import { given, reputation, workers } from "../market/workers.ts";
 import { nonces } from "../signed.ts";
-import { given, reputation, workers } from "./schema.ts";
 
 export const books = {
   workers,

@@ -1,8 +1,8 @@
 /** Devices: workers that only work while their owners don't need them. */
 import { type Rows, type Service, z } from "../../framework/service.ts";
+import type { Worker } from "../market/workers.ts";
 import { speakerOf, spoken } from "../signed.ts";
 import { type Books, type books, page } from "./books.ts";
-import type { Worker } from "./schema.ts";
 
 const hourMs = 3_600_000;
 const open = true;

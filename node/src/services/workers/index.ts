@@ -8,11 +8,11 @@ import { type ChainEvent, onEvents } from "../events/handlers.ts";
 import { countUse } from "../jobs/capacity.ts";
 import { planSoon } from "../jobs/planning.ts";
 import { newsOf, part, partOf } from "../jobs/views.ts";
+import { judge } from "../market/reputation.ts";
+import { amount, announced, capabilities, type Worker } from "../market/workers.ts";
 import { address, speakerOf, spoken } from "../signed.ts";
 import { type Books, books, count, page } from "./books.ts";
 import { type Beat, beatBody, withDevices } from "./devices.ts";
-import { judge } from "./reputation.ts";
-import { amount, announced, capabilities, type Worker } from "./schema.ts";
 import { isOnline, leaseMs, viewOf, type WorkerView } from "./view.ts";
 
 const forgottenMs = 600_000;

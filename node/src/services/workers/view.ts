@@ -1,7 +1,7 @@
 /** Workers as clients see them. */
 import type { Rows } from "../../framework/service.ts";
 import type { Job } from "../jobs/schema.ts";
-import type { Worker } from "./schema.ts";
+import type { Worker } from "../market/workers.ts";
 
 /** How long a sign of life counts. */
 export const leaseMs = 30_000;

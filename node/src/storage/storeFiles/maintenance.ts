@@ -5,7 +5,7 @@
  * The check finds damage before a client does, and before the other members lose their copies.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { runInTurns } from "../../runtime/lib/inTurns.ts";
+import { runInTurns } from "../../runtime/lib/runInTurns.ts";
 import type { Log } from "../../runtime/ports.ts";
 import { findVersion, type Keyspace } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";

@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import type { Disk, DiskFile } from "../disk.ts";
 import { StorageError } from "../faults.ts";
-import type { WriteRetrier } from "../persistence.ts";
+import type { WriteRetrier } from "../writeRetrier.ts";
 import type { OpenValueFile } from "./valueReader.ts";
 
 export type ValueAppender = {

@@ -13,7 +13,7 @@ import http from "node:http";
 import https from "node:https";
 import { checkServerIdentity, rootCertificates } from "node:tls";
 import { z } from "zod";
-import { readResponseBody, waitForResponse } from "../../runtime/calls/answerTo.ts";
+import { readResponseBody, waitForResponse } from "../../runtime/calls/httpResponse.ts";
 import type { Certificate } from "../quote/certificates.ts";
 import { childrenOf, type Der, readDer } from "../quote/der.ts";
 import type { Model } from "../quote/pck.ts";

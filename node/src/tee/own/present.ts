@@ -4,7 +4,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import type { SignedCheckpoint } from "../../consensus/checkpoints/checkpoint.ts";
 import type { BootProof, ProveBoot } from "../../runtime/attestation.ts";
 
-import type { Attestation } from "../../runtime/service.ts";
+import type { Attestation } from "../../runtime/nodeApi.ts";
 import type { Collateral } from "../collateral/collateral.ts";
 import { type Model, readPck } from "../quote/pck.ts";
 import { parseQuote, QuoteError } from "../quote/quote.ts";

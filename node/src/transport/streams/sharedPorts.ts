@@ -8,7 +8,7 @@ import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import type { MemberId } from "../../consensus/state/ids.ts";
 import type { Rejections } from "../rejections.ts";
-import { createStreamListeners } from "./entrances.ts";
+import { createStreamListeners } from "./streamListeners.ts";
 import type { Streams } from "./streams.ts";
 
 export type SharedPortsOptions = {

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { becomes } from "../../../lib/wait.ts";
 import type { SubjectNode, Workloads } from "../../subject.ts";
 import type { DeploymentHistory } from "../judge/deploymentHistory.ts";
-import type { HealthCheck } from "../observe/wellness.ts";
+import type { HealthCheck } from "../observe/health.ts";
 import { type Call, call, type Reply } from "./call.ts";
 
 export type DeploymentClient = HealthCheck & {

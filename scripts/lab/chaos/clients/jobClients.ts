@@ -10,7 +10,7 @@ import type { Job } from "../../../../node/src/services/jobs/schema.ts";
 import { becomes } from "../../../lib/wait.ts";
 import { type Market, openMarket } from "../../../operations/worker/market.ts";
 import { findOverdueJobs, type JobClaim, type JobHistory } from "../judge/jobHistory.ts";
-import { readJobRecords } from "./jobBooks.ts";
+import { readJobRecords } from "./jobRecords.ts";
 import type { StoreClientOptions } from "./storeClients.ts";
 
 export type JobClients = {

@@ -1,7 +1,7 @@
 /** Faults of disks. */
 import { setTimeout as delay } from "node:timers/promises";
-import { whilePaused } from "../../breakable.ts";
 import { flipBit } from "../../diskFaults/flipBit.ts";
+import { whilePaused } from "../../faultInjector.ts";
 import { always, atFollowers, type Fault, never, nodeNumbers } from "./fault.ts";
 
 const oldDisk: Fault = {

@@ -1,6 +1,6 @@
 /** Faults of machines: processes end, freeze or get a clone, and clocks jump. */
 import { setTimeout as delay } from "node:timers/promises";
-import { whilePaused } from "../../breakable.ts";
+import { whilePaused } from "../../faultInjector.ts";
 import {
   always,
   atFollowers,

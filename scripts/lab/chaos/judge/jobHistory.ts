@@ -1,7 +1,7 @@
 /** Checks that the job market kept its guarantees to creators and workers, and that its records are consistent. */
 import type { Happening, Job } from "../../../../node/src/services/jobs/schema.ts";
 import type { Totals } from "../../../../node/src/services/jobs/totals.ts";
-import type { Change, Worker } from "../../../../node/src/services/workers/schema.ts";
+import type { Change, Worker } from "../../../../node/src/services/market/workers.ts";
 import type { Unseen } from "../../subject.ts";
 import { type Findings, onlyViolations } from "./findings.ts";
 import { findFlagViolations } from "./flagHistory.ts";

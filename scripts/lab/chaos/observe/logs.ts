@@ -3,7 +3,7 @@
  * for which nodes show different entries, or one node shows another entry than before.
  */
 import { z } from "zod";
-import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
+import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
 import type { SubjectNode, Unseen } from "../../subject.ts";
 import { call } from "../clients/call.ts";
 

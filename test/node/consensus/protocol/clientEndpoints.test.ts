@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Effect } from "../../../../node/src/consensus/effect.ts";
 import type { Input } from "../../../../node/src/consensus/input.ts";
 import type { Boot, MemberId } from "../../../../node/src/consensus/state/ids.ts";
-import { isStable } from "../../../../node/src/runtime/calls/leading.ts";
+import { isStable } from "../../../../node/src/runtime/calls/currentLeader.ts";
 import { a, b, c } from "../boots.ts";
 import { ofKind, propose, voteOf } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";

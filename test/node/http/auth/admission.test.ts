@@ -2,8 +2,11 @@
 import { generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
 import { Agent, request } from "node:https";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { readResponseBody, waitForResponse } from "../../../../node/src/runtime/calls/answerTo.ts";
-import type { NodeApi } from "../../../../node/src/runtime/service.ts";
+import {
+  readResponseBody,
+  waitForResponse,
+} from "../../../../node/src/runtime/calls/httpResponse.ts";
+import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import {
   certifyClient,
   certifyClientAuthority,

@@ -7,7 +7,7 @@ import { expect, test, vi } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { formatLoginMessage, type LoginDomain } from "../../../../node/src/http/auth/login.ts";
 import type { AppOptions } from "../../../../node/src/http/routes/endpoint.ts";
-import type { NodeApi } from "../../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { client } from "../etcd/client.ts";
 import { fixture, leaderUrl, status } from "../fixture.ts";

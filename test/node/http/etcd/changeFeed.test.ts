@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { watch } from "../../../../node/src/http/etcd/watch.ts";
-import type { StoreAccess } from "../../../../node/src/runtime/service.ts";
+import type { StoreAccess } from "../../../../node/src/runtime/nodeApi.ts";
 import { type WatchResponse, watchRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";

@@ -3,7 +3,7 @@ import { calls } from "../../../../node/src/http/etcd/api.ts";
 import { toFailure } from "../../../../node/src/http/etcd/context.ts";
 import { fromJson, toJson } from "../../../../node/src/http/etcd/json.ts";
 import { openStreamHandler, streams } from "../../../../node/src/http/etcd/streams.ts";
-import type { NodeApi } from "../../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { fixture } from "../fixture.ts";

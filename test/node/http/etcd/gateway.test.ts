@@ -3,8 +3,8 @@ import { Agent, type IncomingMessage, request, ServerResponse } from "node:http"
 import { expect, onTestFinished, test, vi } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../../node/src/errors.ts";
+import type { StoreAccess } from "../../../../node/src/runtime/nodeApi.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
-import type { StoreAccess } from "../../../../node/src/runtime/service.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";

@@ -4,7 +4,7 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
 import { healthRequest, healthResponse } from "../../../../node/src/http/etcd/health.ts";
 import { frameMessage } from "../../../../node/src/http/etcd/messages.ts";
-import type { NodeApi } from "../../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { create, type Message } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";

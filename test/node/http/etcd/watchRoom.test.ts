@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
-import { createResponseBudget } from "../../../../node/src/http/etcd/answerRoom.ts";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { createOutbox } from "../../../../node/src/http/etcd/outbox.ts";
+import { createResponseBudget } from "../../../../node/src/http/etcd/responseBudget.ts";
 import { watch } from "../../../../node/src/http/etcd/watch.ts";
 import { type WatchResponse, watchRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { loneStore } from "../../../support/loneStore.ts";

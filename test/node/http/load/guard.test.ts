@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { guardService } from "../../../../node/src/http/load/guard.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
+import type { CommandResult, NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
-import type { CommandResult, NodeApi } from "../../../../node/src/runtime/service.ts";
 import { commandBytesMax } from "../../../../node/src/stateMachine/limits.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { expect, test } from "vitest";
 import { httpLimits } from "../../../../node/src/http/server.ts";
-import type { LogRecord, NodeApi } from "../../../../node/src/runtime/service.ts";
+import type { LogRecord, NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { held, increment, nextAnswer, start, untilClosed } from "../wire.ts";
 
 const readLog = "GET /log HTTP/1.1\r\nhost: node\r\n\r\n";

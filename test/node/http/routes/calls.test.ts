@@ -5,7 +5,7 @@ import { service, table, value, z } from "../../../../node/src/framework/service
 import { createApp } from "../../../../node/src/http/app.ts";
 import { sayWhatIsMissing } from "../../../../node/src/http/routes/calls.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
-import type { NodeApi } from "../../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { flags } from "../../../../node/src/services/flags/index.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { failing, fixture, leaderUrl } from "../fixture.ts";

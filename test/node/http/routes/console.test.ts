@@ -2,7 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { answerFile, answerPage, wantsPage } from "../../../../node/src/http/routes/console.ts";
-import type { LiveReport } from "../../../../node/src/runtime/service.ts";
+import type { LiveReport } from "../../../../node/src/runtime/nodeApi.ts";
 
 const folder = join(import.meta.dirname, "../../../../node/src/console");
 const names = globSync("*", { cwd: folder });

@@ -5,7 +5,7 @@ import {
   type MemberId,
   term,
 } from "../../../../node/src/consensus/state/ids.ts";
-import type { ServingLeader } from "../../../../node/src/runtime/calls/leading.ts";
+import type { ServingLeader } from "../../../../node/src/runtime/calls/currentLeader.ts";
 import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { createLookup } from "../../../../node/src/stateMachine/etcd/rights.ts";

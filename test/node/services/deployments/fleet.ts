@@ -4,7 +4,7 @@ import { deployments } from "../../../../node/src/services/deployments/index.ts"
 import { type Heartbeat, heartbeat } from "../../../../node/src/services/deployments/tables.ts";
 import { wakeHandlers } from "../../../../node/src/services/events/handlers.ts";
 import { newestFirst, onChain } from "../../../../node/src/services/events/tables.ts";
-import { choices, strategies } from "../../../../node/src/services/jobs/strategy.ts";
+import { choices, strategies } from "../../../../node/src/services/scheduler/strategy.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 
 export type Shown = {

@@ -7,7 +7,7 @@ import {
   eventsByTopic,
   truncateEventData,
 } from "../../../../node/src/services/events/abi.ts";
-import { requireNoOverlap } from "../../../../node/src/services/events/plain.ts";
+import { requireNoOverlap } from "../../../../node/src/services/events/abiOverlap.ts";
 
 const lengthMax = 500_000;
 const proposed =

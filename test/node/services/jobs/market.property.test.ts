@@ -2,8 +2,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Happening, Job } from "../../../../node/src/services/jobs/schema.ts";
 import { counted, noTotals, overviewOf } from "../../../../node/src/services/jobs/totals.ts";
+import type { Change, Worker } from "../../../../node/src/services/market/workers.ts";
 import { addressOf } from "../../../../node/src/services/signed.ts";
-import type { Change, Worker } from "../../../../node/src/services/workers/schema.ts";
 import { createMarket, creator, keyOf, type Market } from "./market.ts";
 
 const keys = ["a1", "b0", "d4"].map(keyOf);

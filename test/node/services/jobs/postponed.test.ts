@@ -2,7 +2,7 @@ import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { expect, test } from "vitest";
 import { service, z } from "../../../../node/src/framework/service.ts";
-import { jobTables } from "../../../../node/src/services/jobs/books.ts";
+import { jobTables } from "../../../../node/src/services/jobs/tables.ts";
 import { addressOf } from "../../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../../node/src/services/typedCall.ts";
 import { ann, bob, cidOf, createMarket, creator, described, type Market } from "./market.ts";

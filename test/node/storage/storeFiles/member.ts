@@ -3,7 +3,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { hash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
-import { runInTurns } from "../../../../node/src/runtime/lib/inTurns.ts";
+import { runInTurns } from "../../../../node/src/runtime/lib/runInTurns.ts";
 import type { Peers } from "../../../../node/src/runtime/ports.ts";
 import {
   createFileClient,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Breakable } from "../../../../scripts/lab/breakable.ts";
+import type { Breakable } from "../../../../scripts/lab/faultInjector.ts";
 import type { Target } from "../../../../scripts/lab/faults/action.ts";
 import { carryOut } from "../../../../scripts/lab/faults/carryOut.ts";
 import type { LeverRequest } from "../../../../scripts/local/control/words.ts";

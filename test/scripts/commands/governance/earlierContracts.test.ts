@@ -20,14 +20,14 @@ import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
 import {
   isLegacyGovernance,
   readChainTime,
-} from "../../../../scripts/operations/governance/ask.ts";
+} from "../../../../scripts/operations/governance/readView.ts";
 import { toEventSource } from "../../../../scripts/operations/governance/sources.ts";
 import {
   createAccount,
   fundOnDevelopmentChain,
 } from "../../../../scripts/operations/jobs/account.ts";
 import { fundJob, readFeeLimit } from "../../../../scripts/operations/jobs/book.ts";
-import { settleJob } from "../../../../scripts/operations/jobs/finish.ts";
+import { settleJob } from "../../../../scripts/operations/jobs/settleJob.ts";
 import type { Market } from "../../../../scripts/operations/worker/market.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { patienceMs } from "../../../support/patience.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import { examine } from "../../../../scripts/operations/verify/examine.ts";
-import { queryMembers } from "../../../../scripts/operations/verify/gather.ts";
+import { queryMembers } from "../../../../scripts/operations/verify/queryMembers.ts";
 import { formatReport } from "../../../../scripts/operations/verify/report.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";

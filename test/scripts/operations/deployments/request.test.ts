@@ -8,7 +8,7 @@ import {
   requireAccepted,
 } from "../../../../scripts/operations/deployments/request.ts";
 
-import { parseDeploymentRequests } from "../../../../scripts/operations/deployments/wanted.ts";
+import { parseDeploymentRequests } from "../../../../scripts/operations/deployments/specOptions.ts";
 
 /** @param spec the spec of the deployment with that name; null if there is none */
 function clusterWith(spec: object | null) {

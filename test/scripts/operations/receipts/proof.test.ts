@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Proof } from "../../../../node/src/runtime/proofs/proof.ts";
-import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
+import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
 import { isProof, verifyProof } from "../../../../scripts/operations/receipts/proof.ts";
 import { proofOf, receiptOf, roster } from "../../commands/receipt/samples.ts";
 

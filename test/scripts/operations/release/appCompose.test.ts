@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { variableNames } from "../../../../node/src/config/config.ts";
-import { hostSettableVariables } from "../../../../node/src/config/leftToHost.ts";
+import { hostSettableVariables } from "../../../../node/src/config/hostVariables.ts";
 import {
   buildTemplate,
   findValueProblems,

@@ -3,7 +3,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { parse } from "yaml";
-import { hostSettableVariables } from "../../../../node/src/config/leftToHost.ts";
+import { hostSettableVariables } from "../../../../node/src/config/hostVariables.ts";
 import { parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
 import { main as appCompose } from "../../../../scripts/commands/release/appComposeMain.ts";
 import { chooseDeployment } from "../../../../scripts/operations/deploy/chooseDeployment.ts";

@@ -9,7 +9,7 @@ import {
 import { lockDirectory } from "../../../../node/src/storage/lock.ts";
 import { main } from "../../../../scripts/commands/store/main.ts";
 import { readSaved, writeSaved } from "../../../../scripts/operations/store/file.ts";
-import { planIncrements } from "../../../../scripts/operations/store/formerCounter.ts";
+import { planIncrements } from "../../../../scripts/operations/store/legacyCounter.ts";
 import { host, start } from "../../../node/http/wire.ts";
 import { flipBit, openNoting } from "../../../node/storage/sample.ts";
 import { encodePut, openDiskMember } from "../../../support/diskMember.ts";

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { Admission } from "../../../../node/src/runtime/attestation.ts";
-import type { Attestation } from "../../../../node/src/runtime/service.ts";
+import type { Attestation } from "../../../../node/src/runtime/nodeApi.ts";
 import type { Collateral } from "../../../../node/src/tee/collateral/collateral.ts";
 import type { Enclave } from "../../../../node/src/tee/own/enclave.ts";
 import { createPresenter } from "../../../../node/src/tee/own/present.ts";

@@ -1,5 +1,5 @@
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
-import type { NodeApi } from "../../../../node/src/runtime/service.ts";
+import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import type { VirtualDisk } from "../system/disk.ts";
 import type { Process } from "../system/scheduler.ts";
 

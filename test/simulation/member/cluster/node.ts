@@ -5,8 +5,8 @@ import { readConfig } from "../../../../node/src/config/config.ts";
 import { protocolSettings } from "../../../../node/src/config/protocol.ts";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
-import { createNodeApi } from "../../../../node/src/runtime/calls/answers.ts";
-import { isStable } from "../../../../node/src/runtime/calls/leading.ts";
+import { createNodeApi } from "../../../../node/src/runtime/calls/createNodeApi.ts";
+import { isStable } from "../../../../node/src/runtime/calls/currentLeader.ts";
 import {
   checkEveryMs,
   createClockMonitor,

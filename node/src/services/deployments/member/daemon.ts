@@ -93,12 +93,12 @@ export async function runWorkloads(
         folder: at.folder,
         guarded: guard,
         boot,
-        lookAt: (replicaKey: string) => at.read(({ replicas }) => replicas.get(replicaKey)),
-        volumesOf: ({ deployment, volumes = [] }: Replica) =>
+        readReplica: (replicaKey: string) => at.read(({ replicas }) => replicas.get(replicaKey)),
+        readVolumes: ({ deployment, volumes = [] }: Replica) =>
           at.read((c) => volumes.flatMap((id) => c.volumes.get(`${deployment}/${id}`) ?? [])),
-        envOf: (deployment: Deployment) => decryptEnv(at, deployment),
+        loadEnv: (deployment: Deployment) => decryptEnv(at, deployment),
         // Reads the present version, because a wrong login gets replaced while the replica keeps trying.
-        loginOf: (deployment: Deployment) =>
+        loadRegistryAuth: (deployment: Deployment) =>
           buildRegistryAuth(
             at,
             at.read((c) => findReplicaVersion(c, { ...deployment, deployment: deployment.name })) ??

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Happening, Job } from "../../../../../node/src/services/jobs/schema.ts";
 import { noTotals } from "../../../../../node/src/services/jobs/totals.ts";
-import type { Change, Worker } from "../../../../../node/src/services/workers/schema.ts";
+import type { Change, Worker } from "../../../../../node/src/services/market/workers.ts";
 import {
   checkJobEndings,
   checkJobTotals,

@@ -1,0 +1,169 @@
+/**
+ * Calls one member after another until one answers, always with the same idempotency key.
+ *
+ * Safety assumes: members remember the key, so that a command takes effect only once, however often it is sent.
+ */
+import type { Discover } from "./discovery.ts";
+import {
+  type CallError,
+  DoNotRetryError,
+  describeError,
+  type Outcome,
+  type Problem,
+  RefusedError,
+  RelayError,
+  UnansweredError,
+} from "./errors.ts";
+import type { Members } from "./members.ts";
+import { isRetryable, parseRetryAfterMs, readProblem } from "./problem.ts";
+import type { CallOptions, Request } from "./request.ts";
+import { createTimeout, pause, runUntilAborted } from "./timeout.ts";
+
+export type Connection = {
+  readonly members: Members;
+  readonly discover: Discover;
+  readonly send: Send;
+  readonly token: () => string | undefined | Promise<string | undefined>;
+  /** The default, for calls without their own timeout. */
+  readonly timeoutMs: number;
+};
+
+/** @param path including the query */
+export type Send = (member: string, path: string, init: RequestInit) => Promise<Response>;
+
+type AttemptResult<Result> =
+  | { readonly kind: "answered"; readonly result: Result }
+  | { readonly kind: "refused"; readonly problem: Problem }
+  | {
+      readonly kind: "failed";
+      readonly outcome: Outcome;
+      readonly why: unknown;
+      /** How long not to call any member. */
+      readonly pauseMs: number;
+      /** This member would fail again. */
+      readonly isFinal: boolean;
+    };
+
+/** A working member answers within 5 s, if only with an error. */
+const attemptTimeoutMs = 6_000;
+/** Random part of a pause, so that clients refused together do not return together. */
+const jitter = 0.25;
+
+/**
+ * @param read reads the result from a response, within the attempt's timeout
+ * @throws RefusedError, UnansweredError; or the signal's reason
+ */
+export async function callWithRetries<Result>(
+  connection: Connection,
+  request: Request,
+  { signal, timeoutMs = connection.timeoutMs }: CallOptions,
+  read: (response: Response, member: string) => Result | Promise<Result>,
+): Promise<Result> {
+  const { idempotencyKey } = request;
+  const limit = createTimeout(timeoutMs, signal);
+  let outcome: Outcome = "definite";
+  let [why, pauseMs]: [unknown, number] = [undefined, 0];
+  const reasons = new Map<string, string>();
+  const permanentlyFailed = new Set<string>();
+  const describeFailures = () =>
+    connection.members.all().map((url) => {
+      const reason = reasons.get(url);
+      return reason === undefined ? url : `${url} (${reason})`;
+    });
+  try {
+    for (;;) {
+      const { url, inMs } = connection.members.next();
+      const waitMs = Math.max(inMs, pauseMs);
+      await pause(waitMs * (1 + jitter * Math.random()), limit.signal);
+      pauseMs = 0;
+      // Another member may have become known meanwhile.
+      if (waitMs > 0) continue;
+      why = new Error("the token has not come yet");
+      const token = await runUntilAborted(limit.signal, connection.token).catch(
+        (error: unknown) => {
+          if (error === limit.signal.reason) throw error;
+          const message = `there is no token to ask with: ${error}`;
+          throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: error });
+        },
+      );
+      const context = { ...connection, token, signal: limit.signal };
+      const attempted = await attemptCall(context, request, url, read);
+      if (attempted.kind === "answered") return attempted.result;
+      if (attempted.kind === "refused")
+        throw toRefusedError(attempted.problem, { outcome, idempotencyKey });
+      if (idempotencyKey !== null && attempted.outcome === "indefinite") outcome = "indefinite";
+      ({ why, pauseMs } = attempted);
+      // An attempt that the timeout cut off is less informative than the previous one.
+      if (!limit.signal.aborted || !reasons.has(url)) reasons.set(url, describeError(why));
+      if (attempted.isFinal) permanentlyFailed.add(url);
+      if (connection.members.all().every((one) => permanentlyFailed.has(one))) {
+        const message = `no member can be asked: ${describeFailures().join(", ")}`;
+        throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: why });
+      }
+    }
+  } catch (error) {
+    if (error !== limit.signal.reason) throw error;
+    signal?.throwIfAborted();
+    const message = `no answer in ${timeoutMs} ms from ${describeFailures().join(", ")}`;
+    throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: why });
+  } finally {
+    limit.clear();
+  }
+}
+
+/**
+ * A refusal is normally definite, as earlier tries of the same command would have been refused too. There are two
+ * exceptions. Authentication and permission errors can change between attempts. And checks before the command is executed ignore idempotency keys: a
+ * member with another release, or a proxy, may have other routes.
+ */
+function toRefusedError(problem: Problem, before: Pick<CallError, "outcome" | "idempotencyKey">) {
+  const { status, code } = problem;
+  const isBeforeService = status === 401 || status === 403 || /^(request|http)\./.test(code);
+  return new RefusedError(problem, isBeforeService ? before : { ...before, outcome: "definite" });
+}
+
+type AttemptContext = Omit<Connection, "token"> & {
+  readonly token: string | undefined;
+  readonly signal: AbortSignal;
+};
+
+async function attemptCall<Result>(
+  { members, discover, send, token, signal: outer }: AttemptContext,
+  { method, path, headers, body, idempotencyKey }: Request,
+  member: string,
+  read: (response: Response, member: string) => Result | Promise<Result>,
+): Promise<AttemptResult<Result>> {
+  const all = new Headers({ ...headers, ...(token === undefined ? {} : { authorization: token }) });
+  // If redirected, a command would arrive as a query, whose response could be taken for the command's.
+  const redirect = idempotencyKey === null ? "follow" : "manual";
+  discover(member);
+  const limit = createTimeout(attemptTimeoutMs, outer);
+  try {
+    const { signal } = limit;
+    const init = { method, headers: all, body, signal, redirect, cache: "no-store" } as const;
+    const response = await send(member, path, init);
+    if (response.ok) {
+      const result = await read(response, member);
+      members.answered(member);
+      return { kind: "answered", result };
+    }
+    const problem = await readProblem(response);
+    if (!isRetryable(problem)) return { kind: "refused", problem };
+    const { outcome, code, title, detail = title, leader } = problem;
+    const backoffMs = parseRetryAfterMs(response);
+    members.failed(member, backoffMs);
+    if (typeof leader === "string") members.leads(leader);
+    const why = new Error(`${code}: ${detail}`);
+    // Other members would only ask the same leader.
+    const pauseMs = code === "overloaded" ? (backoffMs ?? 0) : 0;
+    return { kind: "failed", outcome, why, pauseMs, isFinal: false };
+  } catch (error) {
+    const relay = error instanceof RelayError ? error : null;
+    members.failed(member, relay?.restMs);
+    const isFinal = error instanceof DoNotRetryError;
+    const outcome = isFinal ? "definite" : (relay?.outcome ?? "indefinite");
+    return { kind: "failed", outcome, why: error, pauseMs: 0, isFinal };
+  } finally {
+    limit.clear();
+  }
+}

@@ -1,0 +1,369 @@
+/** Implements `NodeApi`: handles clients' calls on this node, or forwards them to the leader. */
+
+import { termToConfirm } from "../../consensus/replication/reads.ts";
+import type { Boot } from "../../consensus/state/ids.ts";
+import { ClusterError } from "../../errors.ts";
+import type { ReadPoint } from "../../framework/service.ts";
+import { encodeRequest, type Request } from "../../stateMachine/request.ts";
+import { clientWork } from "../lib/clientWork.ts";
+import { coalesce } from "../lib/coalesce.ts";
+import { createThrottle } from "../lib/throttle.ts";
+import type { Member } from "../memberTypes.ts";
+import type { Attestation, CommandResult, Consistency, NodeApi, Query } from "../nodeApi.ts";
+import { getClusterTime, type NodeState, requireMemberServices } from "../nodeState.ts";
+import type { CallFault, Count, PeerFault, PeerRequest, PeerResponse } from "../ports.ts";
+import { createLiveReporter } from "../report/live.ts";
+import { memberStatuses, peerStatuses } from "../report/memberReport.ts";
+import { findMemberRecord, getHealth, getNodePosition, getNodeStatus } from "../report/report.ts";
+import { CallError, type CallSignal, overloaded, type ReadIndex, withCallFaults } from "./calls.ts";
+import { leads, reachableLeader, servingLeaderId } from "./currentLeader.ts";
+import { createKeepAliveForwarder, keepAliveCommand } from "./keepAliveBatches.ts";
+import { createLeaderWait } from "./leaderWait.ts";
+
+export type NodeApiOptions = {
+  readonly nodeState: NodeState;
+  readonly nowMs: () => number;
+  readonly callMsMax: number;
+  /** Writes are refused while the view of the chain is older than this; null for no limit. */
+  readonly chainLagMsMax: number | null;
+  readonly attest: (nonce: string | null) => Promise<Attestation>;
+  readonly admit: NodeApi["admit"];
+  readonly metrics: () => Promise<string>;
+  readonly count: Count;
+  readonly loopDelayMs: () => number | null;
+};
+
+export function createNodeApi(options: NodeApiOptions): NodeApi {
+  const { nodeState, nowMs } = options;
+  // Reads in one turn share a request. Otherwise each would cost the leader and this node a request and a response.
+  const readIndex = coalesce(() => fetchReadIndex(options, requireMember(nodeState)));
+  let lastRetryMs = Number.NEGATIVE_INFINITY;
+  const waitForLeader = createLeaderWait({
+    ...options,
+    canReachLeader: () => canReachLeader(nodeState),
+    onRetry() {
+      lastRetryMs = nowMs();
+    },
+  });
+  const catchUpOnce = () => waitForReadIndex(options, readIndex);
+  const catchUp = () => waitForLeader({ kind: "read", attempt: catchUpOnce });
+  const countFailure = (error: unknown): never => {
+    if (error instanceof CallError && failedProposalCodes.has(error.fault.code)) {
+      options.count("etcd_server_proposals_failed_total");
+    }
+    throw error;
+  };
+  const forwardKeepAlive = buildKeepAliveForwarder(options);
+  const throttle = createThrottle();
+  /**
+   * Includes all entries that this node holds: after a restart there may be
+   * thousands, applied in one turn.
+   */
+  const readUncommitted = <Value>(query: Query<Value>) =>
+    throttle(() => queryUncommitted(options, query));
+  let handedOverMs = Number.NEGATIVE_INFINITY;
+  return {
+    store: {
+      carryOut(request, signal) {
+        if (signal.aborted) return Promise.reject(overloaded("the request expired in the queue"));
+        const { caller, service, command } = request;
+        const fullRequest = { caller, service, command, idempotencyKey: null };
+        const forwardAs = service === keepAliveCommand ? forwardKeepAlive : undefined;
+        return executeOrForward(options, fullRequest, { forward: true, signal, forwardAs }).catch(
+          countFailure,
+        );
+      },
+      async read(consistency, read, { waitsForLeader } = { waitsForLeader: true }) {
+        if (consistency === "uncommitted") {
+          return readUncommitted((store, at, lookup) => read(store, at, lookup));
+        }
+        if (consistency === "local") return requireCaughtUp(nodeState).replicated.read(read);
+        const member = await (waitsForLeader ? catchUp() : catchUpOnce());
+        return member.replicated.read(read);
+      },
+      subscribe: (listener) => requireCaughtUp(nodeState).replicated.subscribe(listener),
+      leaseEndMs: (lease) => requireCaughtUp(nodeState).leaseEndMs(lease),
+      size: () => requireCaughtUp(nodeState).replicated.size(),
+      copy: async () => requireCaughtUp(nodeState).replicated.copy(),
+    },
+    command(request, forward, client) {
+      const attempt = (signal?: CallSignal) =>
+        executeOrForward(options, request, { forward, signal });
+      const kind = request.idempotencyKey === null ? "write" : "repeatable-write";
+      return (forward ? waitForLeader({ kind, attempt, client }) : attempt()).catch(countFailure);
+    },
+    async query(consistency, request) {
+      const query = withCallFaults(request);
+      if (consistency === "uncommitted") return readUncommitted(query);
+      const isLocal = consistency === "local";
+      const member = isLocal ? requireCaughtUp(nodeState) : await catchUp();
+      return await clientWork.run(() => {
+        const readPoint = getReadPoint(member, consistency);
+        return member.replicated.read((...store) => query(...store, readPoint));
+      });
+    },
+    wasLeaderlessSince: (sinceMs) => lastRetryMs >= sinceMs,
+    isLeaderLost: () => nodeState.member?.isLeaderLost() ?? false,
+    stateAgeMs: () => getStateAge(nodeState.member),
+    status: () => getNodeStatus(nodeState, nowMs()),
+    position: () => getNodePosition(nodeState),
+    members: () => requireReport(nodeState, () => memberStatuses(nodeState, nowMs())),
+    peers: () => requireReport(nodeState, () => peerStatuses(nodeState)),
+    transactions: () => nodeState.chain?.funds.recent() ?? [],
+    live: createLiveReporter({ ...options, wallMs: () => getClusterTime(nodeState) }),
+    timeMs: () => getClusterTime(nodeState),
+    clock: () => nodeState.member?.clock.status() ?? null,
+    log(from, limit, mayRead) {
+      const member = requireCaughtUp(nodeState);
+      return member.replicated.page(member.runner.replica(), { from, limit, mayRead });
+    },
+    receipt: async (index, mayRead) => requireCaughtUp(nodeState).receipts.of(index, mayRead),
+    async proof(key) {
+      // The proof must include keys that were written on other members before this call.
+      const { proofs } = await catchUp();
+      return proofs.of(key, () => requireMember(nodeState));
+    },
+    at: (definition) => requireMemberServices(nodeState).at(definition),
+    health: () => getHealth(nodeState, nowMs()),
+    parts: nodeState.dependencies.all,
+    async handOver(to) {
+      const member = requireMember(nodeState);
+      if (!leads(member.runner.replica())) throw notLeaderError(member);
+      const retryAfterMs = handedOverMs + handOverEveryMs - nowMs();
+      if (retryAfterMs > 0) {
+        throw new CallError(
+          { code: "overloaded", retryAfterMs },
+          "this node handed over leadership recently",
+        );
+      }
+      handedOverMs = nowMs();
+      await member.stepDown(options.callMsMax, to);
+    },
+    attestation: options.attest,
+    admit: options.admit,
+    metrics: options.metrics,
+  };
+}
+
+/** Minimum time between hand-overs: anyone may request one, and this node's wallet pays. */
+const handOverEveryMs = 600_000;
+
+type ForwardOptions = {
+  readonly forward: boolean;
+  readonly signal?: CallSignal | undefined;
+  /** Forwards the request in another way than as one command. */
+  readonly forwardAs?: ((request: Request) => Promise<CommandResult>) | undefined;
+};
+
+/** Executes the request here if this node leads, and otherwise on the leader. */
+async function executeOrForward(
+  options: NodeApiOptions,
+  request: Request,
+  { forward, signal, forwardAs }: ForwardOptions,
+): Promise<CommandResult> {
+  const member = requireMember(options.nodeState);
+  refuseOnChainLag(options, member);
+  if (leads(member.runner.replica())) return await member.execute(request, signal);
+  return await (forwardAs?.(request) ??
+    forwardToLeader(options, member, encodeRequest(request), forward));
+}
+
+function buildKeepAliveForwarder(
+  options: NodeApiOptions,
+): (request: Request) => Promise<CommandResult> {
+  const { nodeState } = options;
+  return createKeepAliveForwarder({
+    sendToLeader(request) {
+      const member = requireMember(nodeState);
+      return sendToLeader(options, member, requireLeader(member), request);
+    },
+    forwardAlone: (request) =>
+      forwardToLeader(options, requireMember(nodeState), encodeRequest(request), true),
+    toError: (response) => unexpectedResponseError(response, "service"),
+  });
+}
+
+/** Also true when the node stops, so that its waiting calls learn that at once. */
+function canReachLeader({ member, stopping }: NodeState): boolean {
+  if (member === null || stopping) return true;
+  const replica = member.runner.replica();
+  return leads(replica) || reachableLeader(replica) !== null;
+}
+
+const failedProposalCodes: ReadonlySet<CallFault["code"]> = new Set([
+  "leader.unknown",
+  "leader.lost",
+  "commit.timeout",
+]);
+
+async function forwardToLeader(
+  options: NodeApiOptions,
+  member: Member,
+  payload: Uint8Array,
+  forward: boolean,
+): Promise<CommandResult> {
+  if (!forward && servingLeaderId(member.runner.replica()) !== null) throw notLeaderError(member);
+  const leader = requireLeader(member);
+  const response = await sendToLeader(options, member, leader, { kind: "command", payload });
+  if (response.kind !== "committed") throw unexpectedResponseError(response, "committed");
+  const { index, term, result } = response;
+  return { index, term, result: Buffer.from(result).toString("latin1") };
+}
+
+/** Resolves once this node has applied everything that was committed when it was called. */
+async function waitForReadIndex(
+  options: NodeApiOptions,
+  readIndex: () => Promise<ReadIndex>,
+): Promise<Member> {
+  const member = requireMember(options.nodeState);
+  const sinceMs = options.nowMs();
+  const ready = leads(member.runner.replica())
+    ? await member.calls.read((ticket) => member.runner.read(ticket))
+    : await readIndex();
+  await member.calls.applied(ready.index);
+  member.stateAge.confirm(sinceMs);
+  return member;
+}
+
+async function fetchReadIndex(options: NodeApiOptions, member: Member): Promise<ReadIndex> {
+  const leader = requireLeader(member);
+  const confirmedTerm = termToConfirm(member.runner.replica(), leader);
+  const response = await sendToLeader(options, member, leader, {
+    kind: "read-index",
+    confirmedTerm,
+  });
+  if (response.kind !== "read-index") throw unexpectedResponseError(response, "read-index");
+  return response;
+}
+
+function queryUncommitted<Value>(options: NodeApiOptions, query: Query<Value>): Value {
+  const member = requireMember(options.nodeState);
+  // Uncommitted entries cannot be read on top of a half-applied one, and the state before it may be very old.
+  if (!member.replicated.isFullyApplied()) requireCaughtUp(options.nodeState);
+  const replica = member.runner.replica();
+  const { index, term } = replica.log.last;
+  const readPoint = { ...getReadPoint(member, "uncommitted"), index, term };
+  return member.replicated.readUncommitted(replica, (...store) => query(...store, readPoint));
+}
+
+function getReadPoint(member: Member, consistency: Consistency): ReadPoint {
+  const replica = member.runner.replica();
+  const { following, leadership, promised } = replica;
+  return {
+    term: leadership?.term ?? following?.term ?? promised?.term ?? 0,
+    index: member.replicated.appliedIndex(),
+    consistency,
+    ageMs: getStateAge(member),
+  };
+}
+
+function getStateAge(member: Member | null): number | null {
+  return member?.isCaughtUp() === true ? member.stateAge.ageMs() : null;
+}
+
+/**
+ * Sends a request to the leader's current boot. If the channel is lost, it is unknown whether a command was executed.
+ */
+async function sendToLeader(
+  { callMsMax }: NodeApiOptions,
+  member: Member,
+  leader: Boot,
+  request: PeerRequest,
+): Promise<PeerResponse> {
+  const peers = member.peers();
+  if (peers === null) throw noLeaderError("the peer channel is not open yet");
+  try {
+    const response = peers.request(leader, request, callMsMax);
+    return await member.forwarded.until(leader.bootKey, response);
+  } catch (error) {
+    throw asCallError(error, request.kind);
+  }
+}
+
+function asCallError(error: unknown, kind: PeerRequest["kind"]): unknown {
+  if (!(error instanceof ClusterError)) return error;
+  if (error instanceof CallError) {
+    return kind === "command"
+      ? error
+      : noLeaderError("another leader took over before the response");
+  }
+  const fault = error.fault as PeerFault;
+  if (fault.code === "peer.unreachable") return noLeaderError("the leader cannot be reached");
+  if (kind === "read-index") {
+    const waitedMs = fault.code === "peer.timeout" ? fault.waitedMs : 0;
+    return new CallError({ code: "read.timeout", waitedMs }, "the leader did not confirm in time");
+  }
+  return fault.code === "peer.timeout"
+    ? new CallError({ code: "commit.timeout", waitedMs: fault.waitedMs }, "no answer in time")
+    : new CallError({ code: "leader.lost" }, "the channel to the leader broke before its answer");
+}
+
+function unexpectedResponseError(response: PeerResponse, expectedKind: string): Error {
+  if (response.kind !== "failed") {
+    return new Error(`the leader answered ${response.kind} where ${expectedKind} was expected`);
+  }
+  const { fault } = response;
+  // The leader is stopping. This node is not, and another leader will follow.
+  if (fault.code === "node.unavailable") return noLeaderError(`at the leader: ${fault.reason}`);
+  return new CallError(fault, "the leader declined");
+}
+
+function requireLeader(member: Member): Boot {
+  const replica = member.runner.replica();
+  const leader = reachableLeader(replica);
+  if (leader !== null) return leader;
+  const isKnown = servingLeaderId(replica) !== null;
+  throw noLeaderError(isKnown ? "the leader cannot be reached" : "no active leader is known");
+}
+
+function notLeaderError(member: Member): CallError {
+  const view = member.chainView()?.view ?? null;
+  const leader = findMemberRecord(view, servingLeaderId(member.runner.replica()));
+  const leaderUrl = leader?.endpoint ?? "";
+  return new CallError({ code: "leader.elsewhere", leaderUrl }, "this node does not lead");
+}
+
+function noLeaderError(reason: string): CallError {
+  return new CallError({ code: "leader.unknown" }, reason);
+}
+
+function requireMember(nodeState: NodeState): Member {
+  if (nodeState.stopping) throw unavailableError("the node is stopping");
+  const { member } = nodeState;
+  if (member === null)
+    throw unavailableError(`the node is starting: it waits for ${nodeState.waitingFor}`);
+  return member;
+}
+
+/**
+ * Returns the member. After a restart, throws until the member has applied everything that it may have served before.
+ */
+function requireCaughtUp(nodeState: NodeState): Member {
+  const member = requireMember(nodeState);
+  if (member.isCaughtUp()) return member;
+  throw unavailableError(
+    member.runner.replica().status === "normal"
+      ? "this boot has not applied its log yet"
+      : "this boot has not rejoined yet: how much of its log is committed is not known",
+  );
+}
+
+function refuseOnChainLag({ chainLagMsMax, nowMs }: NodeApiOptions, member: Member): void {
+  const chainView = member.chainView();
+  if (chainLagMsMax === null || chainView === null) return;
+  const ageMs = Math.round(nowMs() - chainView.readAtMs);
+  if (ageMs <= chainLagMsMax) return;
+  throw unavailableError(`the view of the chain is ${ageMs} ms old, more than ${chainLagMsMax}`);
+}
+
+/** @param buildReport returns null if the contract has not been read yet */
+function requireReport<Report>(nodeState: NodeState, buildReport: () => Report | null): Report {
+  requireMember(nodeState);
+  const report = buildReport();
+  if (report === null) throw unavailableError("the contract has not been read yet");
+  return report;
+}
+
+function unavailableError(reason: string): CallError {
+  return new CallError({ code: "node.unavailable", reason }, reason);
+}

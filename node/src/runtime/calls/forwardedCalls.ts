@@ -1,0 +1,34 @@
+/** Calls that this node has forwarded to the leader, and that wait for its response. */
+import type { BootKey } from "../../consensus/state/ids.ts";
+import { type Call, rejectCallsToReplacedLeader } from "./calls.ts";
+import type { ServingLeader } from "./currentLeader.ts";
+
+export type ForwardedCalls = {
+  /**
+   * Settles like `response`, which was requested from that leader.
+   *
+   * Rejects with CallError leader.lost when another boot becomes leader meanwhile.
+   */
+  until<T>(leader: BootKey, response: Promise<T>): Promise<T>;
+  /** Ends calls that wait for a replaced leader. */
+  sweep(serving: ServingLeader | null): void;
+};
+
+export function createForwardedCalls(nowMs: () => number): ForwardedCalls {
+  let lastId = 0;
+  const waiting = new Map<number, Call<never> & { readonly leader: BootKey }>();
+  return {
+    until(leader, response) {
+      lastId += 1;
+      const id = lastId;
+      return new Promise((resolve, reject) => {
+        waiting.set(id, { leader, sinceMs: nowMs(), resolve, reject });
+        response.then(resolve, reject).finally(() => waiting.delete(id));
+      });
+    },
+    sweep(serving) {
+      if (serving === null) return;
+      rejectCallsToReplacedLeader(waiting, nowMs(), ({ leader }) => leader !== serving.bootKey);
+    },
+  };
+}

@@ -1,0 +1,94 @@
+/**
+ * A worker's reputation. Only this file changes a score, and each change has a row of history. Their sum is the score.
+ */
+import type { TimerContext } from "../../framework/service.ts";
+import { type ClusterEventContext, recordClusterEvent } from "../events/clusterEvents.ts";
+import { type GovernedParameters, readEffectiveParameters } from "../governance/parameters.ts";
+import type { parameterChanges } from "../governance/tables.ts";
+import { changeId, type reputation, type Worker, type workers } from "./workers.ts";
+
+type Books = Pick<
+  TimerContext<
+    {
+      workers: typeof workers;
+      reputation: typeof reputation;
+      parameterChanges: typeof parameterChanges;
+    },
+    unknown
+  >,
+  "workers" | "reputation" | "parameterChanges" | "now"
+> &
+  ClusterEventContext;
+
+export type Judgement = {
+  readonly job?: string;
+  /** In the token's smallest unit. */
+  readonly earned?: { readonly token: string; readonly amount: string };
+} & (
+  | { readonly reason: Exclude<keyof typeof deltas, "confirmed"> }
+  /** null if the creator gave none. */
+  | { readonly reason: "confirmed"; readonly quality: number | null }
+);
+
+/** How each event changes a score, before it is clamped to 0 to 1000. */
+const deltas = {
+  registered: (rules: GovernedParameters) => rules.REPUTATION_FIRST,
+  verified: (rules: GovernedParameters, score: number) =>
+    Math.max(0, rules.REPUTATION_VERIFIED_LEAST - score),
+  // Anyone can be a creator, and name a victim as provider. So a creator's word alone never lowers a score.
+  confirmed: (rules: GovernedParameters, _score: number, quality: number | null) =>
+    gainedBy(rules, quality ?? 0),
+  rejected: (rules: GovernedParameters) => -rules.REPUTATION_LOST_REJECTED,
+  // A reported failure costs nothing: the job is retried at once, and may itself be at fault. Silence costs time.
+  failed: () => 0,
+  abandoned: (rules: GovernedParameters) => -rules.REPUTATION_LOST_ABANDONED,
+  timedOut: (rules: GovernedParameters) => -rules.REPUTATION_LOST_TIMED_OUT,
+} as const;
+
+function gainedBy(rules: GovernedParameters, quality: number): number {
+  if (quality >= 90) return rules.REPUTATION_GAINED_QUALITY_90;
+  if (quality >= 75) return rules.REPUTATION_GAINED_QUALITY_75;
+  return quality >= 60 ? rules.REPUTATION_GAINED_QUALITY_60 : 0;
+}
+
+const failures: ReadonlySet<string> = new Set(["rejected", "failed", "abandoned", "timedOut"]);
+
+/** @returns the worker after the change */
+export function judge(c: Books, worker: Worker, judgement: Judgement): Worker {
+  const { reason, job = null, earned } = judgement;
+  const quality = judgement.reason === "confirmed" ? judgement.quality : null;
+  const before = worker.reputation;
+  const delta = deltas[reason](readEffectiveParameters(c.parameterChanges), before, quality);
+  const score = Math.min(1000, Math.max(0, before + delta));
+  const changes = worker.changes + 1;
+  const judged = {
+    ...worker,
+    reputation: score,
+    changes,
+    jobsCompleted: worker.jobsCompleted + (reason === "confirmed" ? 1 : 0),
+    jobsFailed: worker.jobsFailed + (failures.has(reason) ? 1 : 0),
+    totalEarnings: earned === undefined ? worker.totalEarnings : sum(worker, earned),
+  };
+  const change = { delta: score - before, reputation: score, reason, quality, job, atMs: c.now };
+  c.reputation.set(changeId(worker.address, changes), change);
+  c.workers.set(worker.address, judged);
+  const { address } = worker;
+  if (reason === "registered") recordClusterEvent(c, "WorkerRegistered", { worker: address });
+  if (reason === "verified")
+    recordClusterEvent(c, "WorkerVerified", { worker: address, by: worker.verifiedBy });
+  if (reason !== "registered" && score !== before) {
+    recordClusterEvent(c, "ReputationUpdated", {
+      worker: address,
+      before,
+      reputation: score,
+      reason,
+      job,
+    });
+  }
+  return judged;
+}
+
+function sum({ totalEarnings }: Worker, { token, amount }: NonNullable<Judgement["earned"]>) {
+  if (amount === "0") return totalEarnings;
+  return { ...totalEarnings, [token]: `${BigInt(totalEarnings[token] ?? 0) + BigInt(amount)}` };
+}

@@ -1,0 +1,50 @@
+/** The components that a node has from the start. Others are added as the chain and the peers respond. */
+
+import type { Watch } from "../chain/contract/watch.ts";
+import type { Config } from "../config/config.ts";
+import type { Quotas } from "../config/quotas.ts";
+import type { Files } from "../files.ts";
+import type { AnyService } from "../framework/anyService.ts";
+import type { Attestation } from "../runtime/nodeApi.ts";
+import type { NodeState } from "../runtime/nodeState.ts";
+import type { Journal, Log } from "../runtime/ports.ts";
+import type { ElectionLog } from "../runtime/report/electionLog.ts";
+import type { AttestationParts } from "../tee/attestation.ts";
+import type { Metrics } from "../telemetry/metrics.ts";
+import type { BootIdentity } from "../transport/identity.ts";
+import type { CallContract } from "../walletSignature.ts";
+
+export type NodeOptions = {
+  readonly config: Config;
+  readonly files: Files;
+  readonly services: readonly AnyService[];
+  readonly version: string;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly onHalt: (exitCode: number, why: string) => void;
+};
+
+export type NodeContext = NodeOptions & {
+  readonly identity: BootIdentity;
+  /** The hash of the clients' TLS key, as in quotes. */
+  readonly tlsKey: string;
+  readonly journal: Journal;
+  readonly quotas: Quotas;
+  readonly nodeState: NodeState;
+  readonly elections: ElectionLog;
+  /** Sets what the node waits for, which clients can see; null for nothing. */
+  readonly onWaiting: (reason: string | null) => void;
+  /** Aborts when the node stops. */
+  readonly signal: AbortSignal;
+  /** null until the chain has responded. */
+  attestation: NodeAttestation | null;
+  /** null until the chain has responded. */
+  callContract: CallContract | null;
+  /** null until there are peers. */
+  watch: Watch | null;
+};
+
+export type NodeAttestation = AttestationParts & {
+  /** This boot's proof, for clients. */
+  readonly present: (nonce: string | null) => Promise<Attestation>;
+};

@@ -1,0 +1,71 @@
+/** The cluster's records of jobs and workers, all as of one revision. */
+
+import type { z } from "../../../../node/src/framework/service.ts";
+import { block } from "../../../../node/src/services/events/tables.ts";
+import { happening, job } from "../../../../node/src/services/jobs/schema.ts";
+import { totals } from "../../../../node/src/services/jobs/totals.ts";
+import { change, worker } from "../../../../node/src/services/market/workers.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { keyAfter, prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
+import { type SubjectNode, type Unseen, unseen } from "../../subject.ts";
+import type { JobRecords } from "../judge/jobHistory.ts";
+import { callEtcd } from "./etcd.ts";
+
+const pageLength = 1_000;
+const kv = {
+  path: "kv/range",
+  request: schema.rangeRequest,
+  response: schema.rangeResponse,
+};
+
+/** Reads from the first node that answers. If none does, gives the reasons. */
+export async function readJobRecords(nodes: readonly SubjectNode[]): Promise<JobRecords | Unseen> {
+  const reasons: string[] = [];
+  for (const { name, url } of nodes) {
+    const books = await readAt(url).catch((error: unknown) => {
+      if (error instanceof NoAnswer) return unseen(error);
+      throw error;
+    });
+    if (!("unseen" in books)) return books;
+    reasons.push(`${name}: ${books.unseen}`);
+  }
+  return { unseen: reasons.join("; ") };
+}
+
+class NoAnswer extends Error {}
+
+async function readAt(url: string): Promise<JobRecords> {
+  let revision = 0;
+  /** Reads the rows below `prefix`, indexed by the rest of their keys. */
+  async function readRows<Row>(
+    prefix: string,
+    row: z.ZodType<Row>,
+  ): Promise<ReadonlyMap<string, Row>> {
+    const found = new Map<string, Row>();
+    const { from, to } = prefixInterval(toBytes(`dstack-cluster/${prefix}`));
+    for (let key = from; ; ) {
+      const request = { key, range_end: to ?? toBytes("\0"), limit: pageLength, revision };
+      const reply = await callEtcd(url, kv, request);
+      if (reply.outcome !== "ok") throw new NoAnswer(reply.error);
+      const { kvs, more, header } = reply.response;
+      revision ||= header?.revision ?? 0;
+      for (const { key: at, value } of kvs) {
+        found.set(at.slice(from.length), row.parse(JSON.parse(value)));
+      }
+      const last = kvs.at(-1);
+      if (!more || last === undefined) return found;
+      key = keyAfter(last.key);
+    }
+  }
+  const [time] = (await readRows("events/time", block)).values();
+  const [sums] = (await readRows("jobs/totals", totals)).values();
+  return {
+    chainNow: time?.timestamp ?? 0,
+    nowMs: Date.now(),
+    totals: sums ?? null,
+    jobs: await readRows("jobs/jobs/", job),
+    history: await readRows("jobs/history/", happening),
+    workers: await readRows("workers/workers/", worker),
+    changes: await readRows("workers/reputation/", change),
+  };
+}

@@ -1,0 +1,167 @@
+/** A client's certificate says which user it is, in every protocol. */
+import { once } from "node:events";
+import { connect as connectHttp2 } from "node:http2";
+import { Agent, request } from "node:https";
+import { connect as connectTls } from "node:tls";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import {
+  readResponseBody,
+  waitForResponse,
+} from "../../../../node/src/runtime/calls/httpResponse.ts";
+import { certifyClientAuthority } from "../../../../node/src/transport/certificate.ts";
+import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
+import { createAuthority, type Identity, type Wanted } from "../../../support/authority.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+import { client } from "../etcd/client.ts";
+import { held, host, increment, nextAnswer, speak, start } from "../wire.ts";
+
+const key = Buffer.from("dstack-cluster/counter").toString("base64");
+const wallet = `0x${"17".repeat(20)}`;
+let operators: Awaited<ReturnType<typeof createAuthority>>;
+
+beforeAll(async () => {
+  operators = await createAuthority();
+  const { certificate, privateKey } = await createTlsIdentity(host);
+  const clientAuthorities = [certifyClientAuthority(), operators.certificate];
+  speak({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
+});
+afterAll(() => speak(null));
+
+/** A store in which ada has no permissions yet, and the wallet is root. */
+async function startStore() {
+  const contractRoles = (name: string) => (name === wallet ? ["root"] : []);
+  const store = loneStore({ rootPassword: "", contractRoles });
+  const { ask } = client({ store }, "root");
+  await ask("etcdserverpb.Auth/UserAdd", { name: "ada", options: { no_password: true } });
+  const { server } = await start({ store });
+  const { port } = server;
+  return {
+    async post(
+      path: string,
+      body: object,
+      identity: Partial<Identity> & { readonly agent?: Agent },
+      headers = {},
+    ) {
+      const options = { host, port, path, method: "POST", agent: false, ...identity };
+      const asked = request({ ...options, headers, rejectUnauthorized: false });
+      asked.end(JSON.stringify(body));
+      return (await readResponseBody(await waitForResponse(asked), 65_536)).toString();
+    },
+    async postOverHttp2(path: string, identity: Partial<Identity>) {
+      const options = { ...identity, rejectUnauthorized: false };
+      const session = connectHttp2(`https://${host}:${port}`, options);
+      onTestFinished(() => session.destroy());
+      const stream = session.request({ ":method": "POST", ":path": path }).end("{}");
+      return Buffer.concat(await stream.toArray()).toString();
+    },
+    async range(identity: Partial<Identity>) {
+      const options = { ...identity, rejectUnauthorized: false };
+      const session = connectHttp2(`https://${host}:${port}`, options);
+      onTestFinished(() => session.destroy());
+      const head = { ":method": "POST", ":path": "/etcdserverpb.KV/Range" };
+      const stream = session.request({ ...head, "content-type": "application/grpc" });
+      // The key "a".
+      stream.end(Buffer.from("00000000030a0161", "hex"));
+      stream.resume();
+      // A refusal is a single frame: its head contains what otherwise follows an answer.
+      const [refusal] = (await once(stream, "response")) as [Record<string, string>];
+      return decodeURIComponent(refusal["grpc-message"] ?? "");
+    },
+  };
+}
+
+const denied = "etcdserver: permission denied";
+const nobody = "etcdserver: user name is empty";
+
+test("its common name is the user, in JSON and in gRPC", async () => {
+  const { post, postOverHttp2, range } = await startStore();
+  const ada = await operators.issue({ subject: "CN=ada, O=somebody" });
+  // Ada is a known user without permission, not an unknown caller.
+  expect(await post("/v3/kv/range", { key }, ada)).toContain(denied);
+  expect(await range(ada)).toBe(denied);
+  expect(await post("/v3/auth/user/get", { name: "ada" }, ada)).toContain('"header"');
+  const root = await operators.issue({ subject: "CN=root" });
+  expect(await post("/v3/auth/user/list", {}, root)).toContain('"users":["ada"]');
+  expect(await range(root)).toBe("");
+  expect(await postOverHttp2("/v3/auth/user/list", root)).toContain('"users":["ada"]');
+  expect(await postOverHttp2("/v3/auth/user/list", {})).toContain(nobody);
+  expect(await post("/increment", {}, root)).not.toContain("unauthorized");
+});
+
+test("without one, everything is as before", async () => {
+  const { post, range } = await startStore();
+  expect(await post("/v3/kv/range", { key }, {})).toContain(nobody);
+  expect(await range({})).toBe(nobody);
+});
+
+test("a token counts for more than a certificate, and so does a wrong one", async () => {
+  const { post } = await startStore();
+  const root = await operators.issue({ subject: "CN=root" });
+  const headers = { authorization: "made up" };
+  expect(await post("/v3/auth/user/list", {}, root, headers)).toContain("invalid auth token");
+});
+
+test("a page that has a browser send something does nothing by that browser's certificate", async () => {
+  const { post } = await startStore();
+  const root = await operators.issue({ subject: "CN=root" });
+  for (const origin of ["https://elsewhere.example", "null"]) {
+    const headers = { origin, "content-type": "application/json" };
+    for (const path of ["/v3/auth/user/list", "/login"]) {
+      expect(await post(path, {}, root, headers)).toContain("Origin: expected none");
+    }
+  }
+});
+
+test.each<[string, Wanted]>([
+  ["has ended", { subject: "CN=root", endsInMs: -1_000 }],
+  ["is for servers", { subject: "CN=root", isForServers: true }],
+  ["names two users", { subject: "CN=ada, CN=root" }],
+  ["names nobody", { subject: "O=root" }],
+  ["names a wallet, which signs for itself", { subject: `CN=${wallet}` }],
+])("one that %s makes nobody of its client", async (_what, wanted) => {
+  const { post, range } = await startStore();
+  const identity = await operators.issue(wanted);
+  expect(await post("/v3/auth/user/list", {}, identity)).toContain(nobody);
+  expect(await range(identity)).toBe(nobody);
+});
+
+test("another authority of the same name vouches for nobody", async () => {
+  const { post } = await startStore();
+  const others = await createAuthority();
+  const identity = await others.issue({ subject: "CN=root" });
+  expect(await post("/v3/auth/user/list", {}, identity)).toContain(nobody);
+});
+
+test("a client with such a certificate is answered what came of its request", async () => {
+  const { service, arrived, letGo } = held();
+  const { server } = await start(service);
+  const identity = await (await createAuthority()).issue({ subject: "CN=root" });
+  const socket = connectTls({ host, port: server.port, rejectUnauthorized: false, ...identity });
+  onTestFinished(() => void socket.destroy());
+  // Sent before the handshake is complete, so that both arrive together.
+  socket.write(increment("/increment", ["authorization: token"]));
+  const answer = nextAnswer(socket);
+  await arrived;
+  await new Promise(setImmediate);
+  letGo();
+  expect(await answer).toMatch(/^HTTP\/1.1 200 /);
+});
+
+test("one that ends makes nobody of its client, whose connection is open still", async () => {
+  const { post } = await startStore();
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  onTestFinished(() => agent.destroy());
+  const endsInMs = 1_800_000;
+  const endsMs = Date.now() + endsInMs;
+  const root = { ...(await operators.issue({ subject: "CN=root", endsInMs })), agent };
+  const signIn = () => post("/login", {}, root, { "content-type": "application/json" });
+  const { token } = JSON.parse(await signIn()) as { readonly token: string };
+  const [, tokenEndsMs] = JSON.parse(
+    Buffer.from(token.split(".")[0] ?? "", "base64url").toString(),
+  ) as [string, number];
+  expect(Math.abs(tokenEndsMs - endsMs)).toBeLessThan(60_000);
+  vi.useFakeTimers({ toFake: ["Date"], now: endsMs + 1_000 });
+  onTestFinished(() => void vi.useRealTimers());
+  expect(await post("/v3/auth/user/list", {}, root)).toContain(nobody);
+  expect(await signIn()).toContain("address: expected");
+});

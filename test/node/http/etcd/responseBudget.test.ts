@@ -1,0 +1,128 @@
+import { once } from "node:events";
+import { connect } from "node:http2";
+import { expect, onTestFinished, test } from "vitest";
+import type { ResponseConsumer } from "../../../../node/src/http/etcd/context.ts";
+import { createResponseBudget } from "../../../../node/src/http/etcd/responseBudget.ts";
+import { httpLimits } from "../../../../node/src/http/server.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+import { host, start } from "../wire.ts";
+
+const limits = { bytesMax: 10, waitingMax: 2, takeMs: 60_000 };
+const { signal: never } = new AbortController();
+
+/** @param progress returns the client's progress each time that it is checked */
+function client(progress: () => number | null = () => null) {
+  let over = (): void => undefined;
+  const taker: ResponseConsumer & { isCut: boolean } = {
+    isCut: false,
+    progress,
+    cut() {
+      taker.isCut = true;
+      over();
+    },
+    onOver(leave) {
+      over = leave;
+    },
+  };
+  return { taker, leave: () => over() };
+}
+
+test("an answer waits until those before it have left room", async () => {
+  const room = createResponseBudget(limits);
+  const [first, second, large, small] = [client(), client(), client(), client()];
+  expect(room.enter(first.taker, 5, never)).toBeNull();
+  expect(room.enter(second.taker, 5, never)).toBeNull();
+  const begun: string[] = [];
+  const begins = [
+    room.enter(large.taker, 6, never)?.then(() => begun.push("large")),
+    room.enter(small.taker, 1, never)?.then(() => begun.push("small")),
+  ];
+  first.leave();
+  await new Promise(setImmediate);
+  expect(begun).toEqual([]);
+  second.leave();
+  await Promise.all(begins);
+  expect(begun).toEqual(["large", "small"]);
+});
+
+test("one answer alone may be larger than all the room", () => {
+  expect(createResponseBudget(limits).enter(client().taker, 100, never)).toBeNull();
+});
+
+test("an answer that waits in vain, or behind too many, is refused with the reason", async () => {
+  const room = createResponseBudget(limits);
+  const first = client();
+  void room.enter(first.taker, 10, never);
+  const [gone, staying] = [new AbortController(), client()];
+  const given = room.enter(client().taker, 1, gone.signal);
+  const waits = room.enter(staying.taker, 10, never);
+  await expect(room.enter(client().taker, 1, never)).rejects.toThrow("large answers to others");
+  gone.abort();
+  await expect(given).rejects.toThrow("large answers to others");
+  first.leave();
+  await waits;
+});
+
+test("where others wait, who takes nothing for a while is cut, and who takes some is not", async () => {
+  const room = createResponseBudget({ ...limits, takeMs: 20 });
+  let taken = 0;
+  const reading = client(() => {
+    taken += 1;
+    return taken;
+  });
+  const [unanswered, idle] = [client(), client(() => 7)];
+  for (const { taker } of [reading, unanswered, idle]) void room.enter(taker, 3, never);
+  await room.enter(client().taker, 4, never);
+  expect([reading, unanswered, idle].map(({ taker }) => taker.isCut)).toEqual([false, false, true]);
+});
+
+/** A server with 12 keys of 1 MiB each, from "a" on. */
+async function startFull() {
+  const options = { limits: { ...httpLimits, checkMs: 5 } };
+  const { server, counted } = await start({ store: loneStore() }, options);
+  const url = `http://${host}:${server.port}`;
+  const ask = async (path: string, body: object) => {
+    const response = await fetch(`${url}/v3/kv/${path}`, {
+      method: "POST",
+      body: JSON.stringify(body),
+    });
+    return (await response.arrayBuffer()).byteLength;
+  };
+  const value = Buffer.alloc(1_048_576, "x").toString("base64");
+  for (let at = 0; at < 12; at += 1) {
+    await ask("put", { key: Buffer.of(97 + at).toString("base64"), value });
+  }
+  return { url, ask, counted };
+}
+
+/** Together these clients request more than there is room for. */
+const four = Array.from({ length: 4 }, (_, at) => at);
+
+test("many clients that read much at once as JSON all have their answers", async () => {
+  const { ask, counted } = await startFull();
+  const lengths = await Promise.all(
+    four.map(() => ask("range", { key: "YQ==", range_end: "eg==" })),
+  );
+  expect(Math.min(...lengths)).toBeGreaterThan(16 * 1_048_576);
+  expect(counted.filter((name) => name.startsWith("http_connections"))).toEqual([]);
+});
+
+test("many clients that read much at once over gRPC all have their answers", async () => {
+  const { url } = await startFull();
+  const read = async () => {
+    const session = connect(url);
+    onTestFinished(() => session.destroy());
+    const headers = { ":method": "POST", ":path": "/etcdserverpb.KV/Range" };
+    const call = session.request({ ...headers, "content-type": "application/grpc" });
+    const trailers = once(call, "trailers");
+    let length = 0;
+    call.on("data", (piece: Buffer) => {
+      length += piece.length;
+    });
+    call.end(Buffer.from("\0\0\0\0\x06\n\x01a\x12\x01z"));
+    const [{ "grpc-status": status }] = await trailers;
+    return { status, isWhole: length > 12 * 1_048_576 };
+  };
+  const answers = await Promise.all(four.map(read));
+  expect(answers).toEqual(four.map(() => ({ status: "0", isWhole: true })));
+});

@@ -1,0 +1,259 @@
+import { expect, test } from "vitest";
+import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
+import { boot, type Replica } from "../../../../node/src/consensus/state/replica.ts";
+import { CallError, createCalls } from "../../../../node/src/runtime/calls/calls.ts";
+import { createNodeApi } from "../../../../node/src/runtime/calls/createNodeApi.ts";
+import {
+  createForwardedCalls,
+  type ForwardedCalls,
+} from "../../../../node/src/runtime/calls/forwardedCalls.ts";
+import { trackStateAge } from "../../../../node/src/runtime/calls/stateAge.ts";
+import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
+import type { NodeApi, Query } from "../../../../node/src/runtime/nodeApi.ts";
+import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
+import type { PeerResponse, Peers } from "../../../../node/src/runtime/ports.ts";
+import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
+import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
+import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
+import { versionAt } from "../../../../node/src/store/keyspace.ts";
+import { raising, storeOptions } from "../../../support/raising.ts";
+import { a, b, c } from "../../consensus/boots.ts";
+import { chain, registered, rosterOfBoots, setupOf, viewOf } from "../../consensus/support.ts";
+
+const nowMs = () => 1_000;
+
+function followerOfA(): Replica {
+  const following = {
+    term: term(1),
+    mandate: mandate(1),
+    leader: a,
+    active: true,
+    goesOn: false,
+    heardMs: 0,
+    heardAwakeMs: 0,
+    rejoinAskedMs: 0,
+    rollback: null,
+  };
+  return { ...registered(b, viewOf(rosterOfBoots([a, b, c]), 1, a), [a, c]), following };
+}
+
+function activeLeader(): Replica {
+  const replica = registered(a, viewOf(rosterOfBoots([a, b, c]), 1, a), [b, c]);
+  const leadership = { ...replica.leadership, stage: "active" } as Replica["leadership"];
+  return { ...replica, leadership };
+}
+
+/** Member b, which calls its leader with `request`. */
+function serviceAt(
+  request: Peers["request"],
+  forwarded = createForwardedCalls(nowMs),
+  replica = followerOfA(),
+  stepDown: Member["stepDown"] = async () => undefined,
+  overrides: Partial<Member> = {},
+): NodeApi {
+  const limits = { commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 100 };
+  const member: Partial<Member> = {
+    runner: { replica: () => replica } as Member["runner"],
+    replicated: createReplicated(storeOptions),
+    calls: createCalls(limits, nowMs),
+    forwarded,
+    chainView: () => null,
+    peers: () => ({ request }) as Peers,
+    stepDown,
+    isCaughtUp: () => replica.status === "normal",
+    stateAge: trackStateAge({ replica: () => replica, nowMs, catchUp: () => expect.unreachable() }),
+    ...overrides,
+  };
+  const self = { bootKey: b.bootKey, endpoint: "http://b", version: "0", startedMs: 0 };
+  return createNodeApi({
+    nodeState: { ...newNodeState(self), member: member as Member },
+    nowMs,
+    callMsMax: 1_000,
+    chainLagMsMax: null,
+    admit: () => expect.unreachable(),
+    attest: () => Promise.reject(new Error("not asked for here")),
+    metrics: () => Promise.reject(new Error("not asked for here")),
+    count: () => undefined,
+    loopDelayMs: () => null,
+  });
+}
+
+const request = { service: "any", command: "", idempotencyKey: null, caller: null };
+const count: Query<object> = ({ data }, at, _lookup, seen) => ({
+  value: versionAt(data, counterKey, at.data)?.value ?? null,
+  ...seen,
+});
+const readIndex: PeerResponse = { kind: "read-index", index: 0, term: term(1) };
+
+test("a follower asks its leader once for all linearizable reads of a turn", async () => {
+  const asked: string[] = [];
+  const service = serviceAt(async (to, { kind }) => {
+    asked.push(`${kind} of ${to.member}`);
+    return readIndex;
+  });
+  const reads = await Promise.all([1, 2, 3].map(() => service.query("linearizable", count)));
+  expect(reads).toMatchObject(Array(3).fill({ value: null, consistency: "linearizable" }));
+  expect(asked).toEqual([`read-index of ${a.member}`]);
+  await service.query("linearizable", count);
+  expect(asked).toHaveLength(2);
+});
+
+test("a follower's request for a read index names the term that it has promised", async () => {
+  const asked: unknown[] = [];
+  const promised = { term: term(1), leaderBootKey: a.bootKey };
+  const ask: Peers["request"] = async (_to, sent) => {
+    asked.push(sent);
+    return readIndex;
+  };
+  await serviceAt(ask, undefined, { ...followerOfA(), promised }).query("linearizable", count);
+  expect(asked).toEqual([{ kind: "read-index", confirmedTerm: 1 }]);
+});
+
+const committed: PeerResponse = {
+  kind: "committed",
+  index: 7,
+  term: term(2),
+  result: new Uint8Array(),
+};
+
+test.each([
+  { code: "leader.unknown" },
+  { code: "node.unavailable", reason: "the node is stopping" },
+] as const)(
+  "a follower sends reads and writes again that the leader declined with $code",
+  async (fault) => {
+    const declined = new Set<string>();
+    const service = serviceAt(async (_to, { kind }) => {
+      if (declined.has(kind)) return kind === "command" ? committed : readIndex;
+      declined.add(kind);
+      return { kind: "failed", fault };
+    });
+    expect(service.wasLeaderlessSince?.(nowMs())).toBe(false);
+    const calls = [service.command(request, true), service.query("linearizable", count)];
+    expect(await Promise.all(calls)).toMatchObject([{ index: 7 }, { value: null }]);
+    expect(service.wasLeaderlessSince?.(nowMs())).toBe(true);
+  },
+);
+
+/** The first call is lost with its leader. */
+function losingOneCall(): NodeApi {
+  let isReplaced = false;
+  const forwarded: ForwardedCalls = {
+    async until(_leader, answer) {
+      if (isReplaced) return await answer;
+      isReplaced = true;
+      throw new CallError({ code: "leader.lost" }, "replaced");
+    },
+    sweep: () => undefined,
+  };
+  return serviceAt(
+    async (_to, { kind }) => (kind === "command" ? committed : readIndex),
+    forwarded,
+  );
+}
+
+test("a call that is lost with its leader is sent again, unless it could be applied twice", async () => {
+  expect(await losingOneCall().query("linearizable", count)).toMatchObject({ value: null });
+  const withKey = { ...request, idempotencyKey: "order-17" };
+  expect(await losingOneCall().command(withKey, true)).toMatchObject({ index: 7 });
+  const fault = { code: "leader.lost" };
+  await expect(losingOneCall().command(request, true)).rejects.toMatchObject({ fault });
+});
+
+test("a write that must not be forwarded does not wait for a leader", async () => {
+  const leaderless = { ...followerOfA(), following: null };
+  const service = serviceAt(() => expect.unreachable(), createForwardedCalls(nowMs), leaderless);
+  const fault = { code: "leader.unknown" };
+  await expect(service.command(request, false)).rejects.toMatchObject({ fault });
+});
+
+test("a follower keeps a write instead of forwarding it to a leader that has fallen silent", async () => {
+  const asked: string[] = [];
+  const ask: Peers["request"] = async (_to, { kind }) => {
+    asked.push(kind);
+    return committed;
+  };
+  const service = serviceAt(ask, createForwardedCalls(nowMs), { ...followerOfA(), nowMs: 600 });
+  const fault = { code: "leader.unknown" };
+  await expect(service.command(request, true, { aborted: true })).rejects.toMatchObject({ fault });
+  expect(asked).toEqual([]);
+});
+
+test("a local read asks nobody", async () => {
+  const service = serviceAt(() => Promise.reject(new Error("asked")));
+  expect(await service.query("local", count)).toMatchObject({ value: null, consistency: "local" });
+});
+
+test("what a caller may not read is denied as what they may not write is", async () => {
+  const service = serviceAt(() => Promise.reject(new Error("asked")));
+  const denied = service.query("local", () => {
+    throw new EtcdError("permissionDenied");
+  });
+  const fault = { code: "command.denied", reason: "etcdserver: permission denied" };
+  await expect(denied).rejects.toMatchObject({ fault });
+});
+
+test("a restarted node reads nothing out before it knows again what it said, but what its disk holds", async () => {
+  const raise = raising();
+  const entries = chain([
+    [1, raise(5)],
+    [1, raise(5)],
+  ]);
+  const restarted = boot(setupOf(b), { promised: null, snapshot: null, entries }, 0);
+  const nobody = () => Promise.reject(new Error("asked"));
+  const service = serviceAt(nobody, createForwardedCalls(nowMs), restarted);
+  const fault = { code: "node.unavailable" };
+  await expect(service.query("local", count)).rejects.toMatchObject({ fault });
+  await expect(service.receipt(1, () => true)).rejects.toMatchObject({ fault });
+  expect(() => service.log(1, 10, () => true)).toThrow("this boot has not rejoined yet");
+  expect(() => service.members()).toThrow("the contract has not been read yet");
+  const held = { value: "10", index: 2, term: 1, consistency: "uncommitted", ageMs: null };
+  expect(await service.query("uncommitted", count)).toEqual(held);
+  expect(await service.query("uncommitted", count)).toEqual(held);
+});
+
+test("leadership is handed on at a client's word once in ten minutes: each time costs money", async () => {
+  const asked: unknown[] = [];
+  const never = () => Promise.reject(new Error("not asked for here"));
+  const stepDown = async (_msMax: number, successor?: unknown) => void asked.push(successor);
+  const follower = serviceAt(never, undefined, undefined, stepDown);
+  await expect(follower.handOver(c.member)).rejects.toMatchObject({
+    fault: { code: "leader.elsewhere" },
+  });
+  const leader = serviceAt(never, undefined, activeLeader(), stepDown);
+  await leader.handOver(c.member);
+  await expect(leader.handOver(b.member)).rejects.toMatchObject({
+    fault: { code: "overloaded", retryAfterMs: 600_000 },
+  });
+  expect(asked).toEqual([c.member]);
+});
+
+test("a member that has rejoined answers nothing from its own state until it has applied its log", async () => {
+  const replicated = { ...createReplicated(storeOptions), isWhole: () => false };
+  const applying = { replicated, isCaughtUp: () => false };
+  const service = serviceAt(() => expect.unreachable(), undefined, undefined, undefined, applying);
+  const reason = "this boot has not applied its log yet";
+  const fault = { code: "node.unavailable", reason };
+  for (const consistency of ["local", "uncommitted"] as const) {
+    await expect(service.query(consistency, count)).rejects.toMatchObject({ fault });
+    await expect(service.store.read(consistency, () => null)).rejects.toMatchObject({ fault });
+  }
+  await expect(service.store.copy()).rejects.toMatchObject({ fault });
+  expect(() => service.store.subscribe(() => undefined)).toThrow(reason);
+  expect(() => service.store.size()).toThrow(reason);
+});
+
+test("a local read is as old as the last linearizable read, at a leader as at a follower", async () => {
+  function serviceOf(replica: Replica): NodeApi {
+    let clockMs = -29_000;
+    const catchUp = () => expect.unreachable();
+    const stateAge = trackStateAge({ replica: () => replica, nowMs: () => clockMs, catchUp });
+    clockMs = nowMs();
+    return serviceAt(async () => readIndex, undefined, replica, undefined, { stateAge });
+  }
+  const [leader, follower] = [serviceOf(activeLeader()), serviceOf(followerOfA())];
+  expect(await leader.query("local", count)).toMatchObject({ ageMs: 30_000 });
+  expect(await follower.query("local", count)).toMatchObject({ ageMs: 30_000 });
+  await follower.query("linearizable", count);
+  expect(await follower.query("local", count)).toMatchObject({ ageMs: 0 });
+});

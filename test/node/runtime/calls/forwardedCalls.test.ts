@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
+import { createForwardedCalls } from "../../../../node/src/runtime/calls/forwardedCalls.ts";
+import { bootOf } from "../../consensus/support.ts";
+
+const [bootA, bootB] = [bootOf(0), bootOf(1)];
+const a = bootA.bootKey;
+const under = { term: term(2), mandate: mandate(2), isSelf: false };
+const byA = { ...bootA, ...under };
+const byB = { ...bootB, ...under };
+
+function open() {
+  const clock = { nowMs: 0 };
+  const forwarded = createForwardedCalls(() => clock.nowMs);
+  const answer = Promise.withResolvers<string>();
+  const call = forwarded.until(a, answer.promise).catch((error) => error.fault?.code ?? "failed");
+  return { clock, forwarded, answer, call };
+}
+
+test("a call that was passed on is answered as its leader answers", async () => {
+  const answered = open();
+  answered.answer.resolve("done");
+  expect(await answered.call).toBe("done");
+  const failed = open();
+  failed.answer.reject(new Error("the channel broke"));
+  expect(await failed.call).toBe("failed");
+});
+
+test.each([
+  ["another boot", byB],
+  ["this boot itself", { ...byB, isSelf: true }],
+])("once %s leads, a call that waits for the one before ends", async (_, serving) => {
+  const { clock, forwarded, call } = open();
+  clock.nowMs = 500;
+  forwarded.sweep(serving);
+  expect(await call).toBe("leader.lost");
+});
+
+test.each([
+  ["no other leader is known", 5_000, null],
+  ["its leader goes on", 5_000, byA],
+  ["the leader may just be handing over", 499, byB],
+])("a call waits while %s", async (_, waitedMs, serving) => {
+  const { clock, forwarded, answer, call } = open();
+  clock.nowMs = waitedMs;
+  forwarded.sweep(serving);
+  answer.resolve("done");
+  expect(await call).toBe("done");
+});

@@ -1,0 +1,51 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, test, vi } from "vitest";
+import { createDiskSpaceMonitor } from "../../../../node/src/runtime/state/diskSpaceMonitor.ts";
+import { bootOf } from "../../consensus/support.ts";
+import { notingLog } from "../../storage/sample.ts";
+
+function start(own: boolean, others: (boolean | null)[]) {
+  let nowMs = 0;
+  const boots = others.map((_, slot) => bootOf(slot));
+  const hasOwnRoom = vi.fn(async () => own);
+  const room = createDiskSpaceMonitor({
+    others: () => boots,
+    hasOwnRoom,
+    hasRoom: async (boot) => others[boots.indexOf(boot)] ?? null,
+    nowMs: () => nowMs,
+    log: notingLog().log,
+  });
+  async function passSecond(): Promise<void> {
+    nowMs += 1_000;
+    room.sweep();
+    await nextTurn();
+  }
+  return { room, hasOwnRoom, passSecond };
+}
+
+test.each<[string, boolean, (boolean | null)[], boolean]>([
+  ["the only disk is full", false, [], true],
+  ["one of three is full", false, [true, true], false],
+  ["two of three are full", true, [false, false], true],
+  ["two of four are full", true, [true, false, false], true],
+  ["one is full and one does not answer", true, [false, null], false],
+])(
+  "puts are refused only without a majority that has room: %s",
+  async (_, own, others, areFull) => {
+    const { room, passSecond } = start(own, others);
+    room.areFull();
+    await passSecond();
+    expect(room.areFull()).toBe(areFull);
+  },
+);
+
+test("disks are checked while they are full or written to, and not in an idle cluster", async () => {
+  const others = [false, false];
+  const { room, hasOwnRoom, passSecond } = start(true, others);
+  room.areFull();
+  await passSecond();
+  others[0] = true;
+  for (let seconds = 0; seconds < 5; seconds += 1) await passSecond();
+  expect(hasOwnRoom).toHaveBeenCalledTimes(2);
+  expect(room.areFull()).toBe(false);
+});

@@ -1,0 +1,27 @@
+import { expect, test, vi } from "vitest";
+import { RefusedError } from "../../../../node/client/index.ts";
+import { follow } from "../../../../scripts/operations/deployments/followLogs.ts";
+import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
+
+vi.mock("node:timers/promises", () => ({
+  setTimeout: () => new Promise((resolve) => setImmediate(resolve)),
+}));
+
+test("a replica that an update has ended is no error, and a lasting problem is told once", async () => {
+  const looks = [["old", "away"], ["new", "away"], ["away"], ["away"]];
+  async function call() {
+    const ids = looks.shift();
+    if (ids !== undefined) return { replicas: ids.map((id) => ({ id, state: "healthy" })) };
+    throw Object.assign(Object.create(RefusedError.prototype), { status: 404 });
+  }
+  async function text(path: string) {
+    if (path.includes("replica=old")) throw new Error("replica.unknown");
+    const isAway = path.includes("replica=away");
+    return JSON.stringify(isAway ? { text: "", problem: "no answer" } : { text: "hello\n" });
+  }
+  const printed: string[] = [];
+  const print = (line: string) => void printed.push(line);
+  const wanted = { name: "web", tail: 10, say: print, complain: print };
+  await follow({ call, text } as unknown as Cluster, wanted);
+  expect(printed.toSorted()).toEqual(["away: no answer", "new | hello"]);
+});

@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { queryMembers } from "../../../../scripts/operations/verify/queryMembers.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { serveHttp } from "../../../support/servers.ts";
+import { onChain, records } from "../../commands/verify/samples.ts";
+
+test("a member chooses neither what else a verifier asks for, nor where", async () => {
+  const inside: (string | undefined)[] = [];
+  const elsewhere = await serveHttp(({ url }, response) => {
+    inside.push(url);
+    response.end("{}");
+  });
+  const asked: string[] = [];
+  const member = await serveHttp(({ method, url = "" }, response) => {
+    asked.push(`${method} ${url.replace(/=.*/, "=")}`);
+    response.writeHead(307, { location: `${elsewhere}/admin/shutdown` }).end();
+  });
+  // The member may not choose a path either.
+  const members = records.slice(0, 1).map((one) => ({ ...one, endpoint: `${member}/admin?x=1` }));
+  const { subjects } = await queryMembers(
+    { ...onChain, members },
+    { nodeUrl: null, timeoutMs: patienceMs },
+  );
+  expect(subjects.map(({ attestation }) => attestation.kind)).toEqual(["none"]);
+  expect(asked.sort()).toEqual(["GET /attestation?nonce=", "GET /members", "GET /status"]);
+  expect(inside).toEqual([]);
+});
+
+test("a member that changes the protocol in place of an answer does not hold its verifier", async () => {
+  const other = { connection: "upgrade", upgrade: "other" };
+  const member = await serveHttp((_, response) => response.writeHead(101, other).end());
+  const members = records.slice(0, 1).map((one) => ({ ...one, endpoint: member }));
+  const { subjects } = await queryMembers(
+    { ...onChain, members },
+    { nodeUrl: null, timeoutMs: patienceMs },
+  );
+  const reason = "/attestation: it ended without an HTTP response";
+  expect(subjects.map(({ attestation }) => attestation)).toEqual([{ kind: "none", reason }]);
+});

@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { createPauseControl } from "../../../../scripts/operations/worker/pauseControl.ts";
+
+test("a program rests as long as anybody asks for it, also where they asked before it began", async () => {
+  const resting = createPauseControl();
+  const told: boolean[] = [];
+  const pause = async (isPaused: boolean) => void told.push(isPaused);
+  const settled = () => new Promise(setImmediate);
+  resting.ask("owner", true);
+  expect(resting.cpu()).toBe(0);
+  resting.begin({ pause }, 2);
+  await settled();
+  expect([told, resting.cpu()]).toEqual([[true], 0]);
+  resting.ask("creator", true);
+  resting.ask("owner", false);
+  await settled();
+  expect(told).toEqual([true]);
+  resting.ask("creator", false);
+  await settled();
+  expect([told, resting.cpu()]).toEqual([[true, false], 2]);
+});
