@@ -7,7 +7,7 @@ vi.mock("node:timers/promises", () => ({
   setTimeout: () => new Promise((resolve) => setImmediate(resolve)),
 }));
 
-test("a replica that an update has ended is no error, and a lasting problem is told once", async () => {
+test("a replica stopped by an update is not an error, and a lasting problem is reported once", async () => {
   const looks = [["old", "away"], ["new", "away"], ["away"], ["away"]];
   async function call() {
     const ids = looks.shift();

@@ -16,7 +16,7 @@ function wanted(...args: readonly string[]) {
   return parseDeploymentRequests(image, given).then(([first]) => first as DeploymentRequest);
 }
 
-test("what is said is sent, and nothing else", async () => {
+test("only the given options are sent", async () => {
   const { name, settings, secrets } = await wanted(
     ...["team/web-shop:1.2", "--replicas", "3", "--port", "8000", "--port", "8080:80"],
     ...["--env", "A=1", "--env", "B=2=3", "--secret", "C=4", "--health", "http:8000/well"],
@@ -56,7 +56,7 @@ test("a front is for one service of a Compose project", async () => {
   expect(await wanted(...options, "--name", "web")).toMatchObject({ name: "web" });
 });
 
-test("a file has the whole of it, and what is said beside it wins", async () => {
+test("a file supplies the spec, and options override it", async () => {
   const folder = temporaryFolder();
   const file = join(folder, "web.json");
   const resources = { cpu: 2, memoryMb: 512 };
@@ -82,17 +82,17 @@ test("a file has the whole of it, and what is said beside it wins", async () => 
 test.each([
   [["--replicas", "2"], "expected an image, or --file with one"],
   [["--file", "/nowhere/web.json"], "there is no such file"],
-])("what cannot be is refused before anything is sent: %j", async (args, reason) => {
+])("invalid options are refused before anything is sent: %j", async (args, reason) => {
   await expect(wanted(...args)).rejects.toThrow(reason);
 });
 
-test("a task that runs once is said by one option, and another word is refused", async () => {
+test("--restart never runs a task once, and an unknown policy is refused", async () => {
   const { settings } = await wanted("migrate:1", "--restart", "never");
   expect(settings).toEqual({ image: "migrate:1", policy: { restart: "never" } });
   expect(() => wanted("migrate:1", "--restart", "once")).toThrow("always, on-failure, never");
 });
 
-test("`deploy --help` sends those who want a container to `run`, before its own options", () => {
+test("`deploy --help` points to `run` for containers, before its own options", () => {
   expect(() => parseDeployOptions(["--help"])).toThrow(/run --help.*Options:/s);
 });
 
@@ -105,7 +105,7 @@ test("volumes and a stop grace period are sent, and a member's own folder is ref
   expect(() => wanted("db:1", "--volume", "/srv:/db")).toThrow("cannot be mounted");
 });
 
-test("a login is taken from a variable, for others can read command lines", async () => {
+test("a registry login is read from a variable, because others can read command lines", async () => {
   vi.stubEnv("LOGIN", "ann:pass:word");
   onTestFinished(() => void vi.unstubAllEnvs());
   const { login, settings } = await wanted("web:1", "--registry-auth", "LOGIN");
@@ -124,7 +124,7 @@ test.each([
   [["--account", "operator", "--dry-run"], false],
   [["--member", "node1=4f0c"], false],
   [[], false],
-])("deploy %j is for the members of a cluster that runs: %s", (args, expected) => {
+])("deploy %j deploys an image to a running cluster: %s", (args, expected) => {
   expect(isImageDeployment(args)).toBe(expected);
 });
 
@@ -135,7 +135,7 @@ test.each([
     { kind: "exec", command: ["grep", "-q", String.raw`a "b" \d|`, "c d", "", "--x=1 2"] },
   ],
   ["http://shop.example:80/up", { kind: "http", host: "shop.example", port: 80, path: "/up" }],
-])("--health %s is read as it is meant", async (text, health) => {
+])("--health %s is parsed", async (text, health) => {
   expect((await wanted("web:1", "--health", text)).settings.health).toEqual(health);
 });
 
@@ -149,7 +149,7 @@ test.each(["exec:sh -c 'test", "exec:curl localhost || exit 1"])(
   },
 );
 
-test("an entrypoint and folders for programs are sent", async () => {
+test("an entrypoint and executable folders are sent", async () => {
   const { settings } = await wanted("foundry:1", "--entrypoint", "anvil", "--executable", "/tmp");
   expect(settings).toEqual({ image: "foundry:1", entrypoint: ["anvil"], executable: ["/tmp"] });
 });

@@ -4,7 +4,7 @@ import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import { onChain, records } from "../../commands/verify/samples.ts";
 
-test("a member chooses neither what else a verifier asks for, nor where", async () => {
+test("a member cannot make the verifier request other paths or hosts", async () => {
   const inside: (string | undefined)[] = [];
   const elsewhere = await serveHttp(({ url }, response) => {
     inside.push(url);
@@ -26,7 +26,7 @@ test("a member chooses neither what else a verifier asks for, nor where", async 
   expect(inside).toEqual([]);
 });
 
-test("a member that changes the protocol in place of an answer does not hold its verifier", async () => {
+test("a member that responds with a protocol upgrade does not block the verifier", async () => {
   const other = { connection: "upgrade", upgrade: "other" };
   const member = await serveHttp((_, response) => response.writeHead(101, other).end());
   const members = records.slice(0, 1).map((one) => ({ ...one, endpoint: member }));

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createPauseControl } from "../../../../scripts/operations/worker/pauseControl.ts";
 
-test("a program rests as long as anybody asks for it, also where they asked before it began", async () => {
+test("a program is paused while anybody requests it, even if the request came before it started", async () => {
   const resting = createPauseControl();
   const told: boolean[] = [];
   const pause = async (isPaused: boolean) => void told.push(isPaused);
