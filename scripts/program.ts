@@ -2,12 +2,12 @@
 import { readFileSync } from "node:fs";
 import { Command } from "commander";
 import { commandGroups, commands } from "./commands/table.ts";
-import { exitCodeOf, exitCodes, type Result, UsageError } from "./lib/command.ts";
+import { exitCodes, type Result, runAndReport, UsageError } from "./lib/command.ts";
 import { reasonOf } from "./lib/failure.ts";
 
 /** @returns the exit code */
 export function run(args: readonly string[]): Promise<number> {
-  return exitCodeOf(args, () => carryOut(args));
+  return runAndReport(args, () => carryOut(args));
 }
 
 async function carryOut([name, ...args]: readonly string[]): Promise<Result> {

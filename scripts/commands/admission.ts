@@ -34,7 +34,10 @@ export function command(): Command {
         "against the local cluster",
       ],
     ],
-    ends: ["admitted", "refused: unknown user, or the cluster does not accept this machine"],
+    exitMeanings: [
+      "admitted",
+      "refused: unknown user, or the cluster does not accept this machine",
+    ],
   });
   return withClusterOptions(admission, { rpc: null })
     .argument("[url]", "the same as --url: the URL of a node with TLS enabled", httpUrl)

@@ -2,15 +2,15 @@
 
 import { type Command, Option } from "commander";
 import { dataDirOption, wholeNumber } from "../lib/arguments.ts";
-import { type About, exitCodes, newCommand, type Result } from "../lib/command.ts";
+import { type CommandHelp, exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { elapsed } from "../lib/elapsed.ts";
 import { ChangeError } from "../lib/failure.ts";
-import { say } from "../lib/terminal.ts";
+import { printLine } from "../lib/terminal.ts";
 import { requestChange } from "../local/control/client.ts";
 import { type ChangeRequest, timeoutSecondsMax } from "../local/control/words.ts";
 import { nodeName, nodeUrl } from "../target/addresses.ts";
 import { findLocalCluster } from "../target/find.ts";
-import { recordOfRunning } from "../target/runningCluster.ts";
+import { requireRunningRecord } from "../target/runningCluster.ts";
 
 type ParsedOptions = {
   readonly dataDir: string;
@@ -18,8 +18,8 @@ type ParsedOptions = {
   readonly timeout?: number;
 };
 
-export function changeCommand(about: Omit<About, "ends">): Command {
-  return newCommand({ ...about, ends: ["done", "refused or timed out"] })
+export function changeCommand(about: Omit<CommandHelp, "exitMeanings">): Command {
+  return newCommand({ ...about, exitMeanings: ["done", "refused or timed out"] })
     .addOption(dataDirOption("the cluster's data directory"))
     .addOption(
       new Option(
@@ -45,8 +45,8 @@ export async function runChange(
     );
   }
   const { layout } = cluster;
-  const record = recordOfRunning(layout);
-  const number = await requestChange(layout, request, (line) => say(`${elapsed()} ${line}`));
+  const record = requireRunningRecord(layout);
+  const number = await requestChange(layout, request, (line) => printLine(`${elapsed()} ${line}`));
   if (number === null)
     throw new Error("the change is done, but the supervisor did not report the node's number");
   const document = { name: nodeName(number), url: nodeUrl(record, number) };

@@ -30,7 +30,7 @@ export function command(): Command {
       ["login https://node.example --account operator", "signs with a Foundry keystore"],
       ["login --unlocked 0x…", "to the local cluster, as the owner that `start` names"],
     ],
-    ends: ["signed in", "refused, or it is not the expected node"],
+    exitMeanings: ["signed in", "refused, or it is not the expected node"],
   }).argument("[url]", "the same as --url: a node's URL, as the contract lists it", httpUrl);
   withClusterOptions(unsigned, { rpc: rpcOption().env("ETH_RPC_URL") });
   return withSigner(unsigned, "let the development chain at --rpc sign for this account").option(

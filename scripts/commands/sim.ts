@@ -26,7 +26,7 @@ import { describeTotals } from "../../test/simulation/workers/totals.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { readGivenText } from "../lib/givenFile.ts";
-import { say } from "../lib/terminal.ts";
+import { printLine } from "../lib/terminal.ts";
 
 type Options = {
   readonly seed?: number;
@@ -37,7 +37,7 @@ type Options = {
   readonly trace?: true;
   readonly rules?: true;
   readonly members?: true;
-  /** A schedule's name, or its moves; true: all schedules that have names. */
+  /** A schedule's name, or its moves; true: all named schedules. */
   readonly exhaust?: string | true;
   readonly replay?: string;
 };
@@ -47,33 +47,39 @@ export function command(): Command {
     name: "sim",
     description: "Simulates whole clusters on simulated time, network, disks, chain and hosts.",
     examples: [
-      ["sim --minutes 10", "new seeds on all processors, from --from on"],
+      ["sim --minutes 10", "explores new seeds on all CPUs, starting at --from"],
       ["sim --seed 42", "replays one seed; shrinks it when it fails"],
       ["sim --seed 42 --trace", "the same, with every line of its trace"],
-      ["sim --members --minutes 10", "whole members, compared with a model of etcd"],
-      ["sim --rules", "what breaks without each rule; writes rules/findings.tsv"],
-      ["sim --exhaust", "every order of a few events, from dangerous schedules on"],
-      ['sim --replay "elect B; call B1 C1"', "what a schedule of these does to each member"],
+      [
+        "sim --members --minutes 10",
+        "simulates whole members, and compares them with a model of etcd",
+      ],
+      ["sim --rules", "finds what breaks without each rule; writes rules/findings.tsv"],
+      ["sim --exhaust", "tries every order of a few events after each risky schedule"],
+      ['sim --replay "elect B; call B1 C1"', "shows each member's state during this schedule"],
     ],
-    ends: ["nothing broke", "an invariant broke"],
+    exitMeanings: ["all invariants held", "an invariant was violated"],
   })
     .option("--seed <n>", "replay this seed", wholeNumber)
     .option("--trace", "with --seed: print the whole trace")
     .option("--members", "simulate whole members: runtime, journal, store, leases and watches")
     .option("--rules", "switch off each rule of the protocol until an invariant breaks")
-    .option("--minutes <n>", "explore for so long", positive, 1)
-    .option("--from <n>", "first seed to explore (default: by the clock)", wholeNumber)
-    .option("--failures <n>", "stop after so many failures; 0: never", wholeNumber, 1)
-    .option("--exhaust [schedule]", "every order of a few events, from one schedule on or all")
-    .option("--seconds <n>", "with --exhaust: for so long", positive, 60)
-    .option("--replay <moves>", "play a schedule, or a file with one");
+    .option("--minutes <n>", "how long to explore", parsePositive, 1)
+    .option("--from <n>", "first seed to explore (default: based on the time)", wholeNumber)
+    .option("--failures <n>", "stop after this many failures; 0: never", wholeNumber, 1)
+    .option(
+      "--exhaust [schedule]",
+      "try every order of a few events after this schedule (default: after each named one)",
+    )
+    .option("--seconds <n>", "with --exhaust: how long to search", parsePositive, 60)
+    .option("--replay <moves>", "replay a schedule, given directly or as a file");
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = command().parse(args, { from: "user" }).opts<Options>();
   if (options.rules) return tabulateRules();
   if (options.exhaust !== undefined) return exhaust(options.exhaust, options);
-  if (options.replay !== undefined) return play(options.replay);
+  if (options.replay !== undefined) return playSchedule(options.replay);
   if (options.members) return simulateMembers(options);
   return options.seed === undefined ? explore(options) : replay(options.seed, options);
 }
@@ -110,21 +116,21 @@ function replay(seed: number, { trace }: Options): Result {
   return { exitCode: exitCodeFor(isBroken), document, text: lines.join("\n") };
 }
 
-const tellEveryMs = 60_000;
+const reportIntervalMs = 60_000;
 
 async function explore({ minutes, from, failures }: Options): Promise<Result> {
   const startedMs = Date.now();
   const first = from ?? startedMs % 1_000_000_000;
-  let [ran, failed, toldMs] = [0, 0, startedMs];
+  let [ran, failed, reportedAtMs] = [0, 0, startedMs];
   const totals = await runSeeds({ first, last: null }, ({ seed, violation }) => {
     if (violation !== null) {
       failed += 1;
-      say(reportFailure(drawScenario(seed)));
+      printLine(reportFailure(drawScenario(seed)));
     }
     ran += 1;
-    if (Date.now() - toldMs >= tellEveryMs) {
-      toldMs = Date.now();
-      say(`from ${first}: ${ran} seeds so far, ${failed} failed`);
+    if (Date.now() - reportedAtMs >= reportIntervalMs) {
+      reportedAtMs = Date.now();
+      printLine(`from ${first}: ${ran} seeds so far, ${failed} failed`);
     }
     const hasEnough = failures > 0 && failed >= failures;
     return !hasEnough && Date.now() - startedMs < minutes * 60_000;
@@ -165,7 +171,7 @@ async function exhaust(from: string | true, { seconds }: Options): Promise<Resul
     Object.entries(chosen).map(async ([schedule, moves]) => {
       const each = await explore({ schedule: moves, seconds: seconds / turns });
       const verdict = `${schedule}: ${each.isBroken ? "BROKEN" : "nothing breaks"}`;
-      say([verdict, ...each.lines].join("\n    "));
+      printLine([verdict, ...each.lines].join("\n    "));
       return { schedule, ...each };
     }),
   );
@@ -173,7 +179,7 @@ async function exhaust(from: string | true, { seconds }: Options): Promise<Resul
   return { exitCode: exitCodeFor(isBroken), document: { schedules: found } };
 }
 
-function play(text: string): Result {
+function playSchedule(text: string): Result {
   const schedule: Schedule = readSchedule(existsSync(text) ? readGivenText(text) : text);
   const lines = replaySchedule(schedule);
   const isBroken = lines.at(-1)?.startsWith("=>") === true;
@@ -186,7 +192,7 @@ function wholeNumber(text: string): number {
   throw new InvalidArgumentError(`expected a whole number, got "${text}".`);
 }
 
-function positive(text: string): number {
+function parsePositive(text: string): number {
   const value = Number(text);
   if (Number.isFinite(value) && value > 0) return value;
   throw new InvalidArgumentError(`expected a positive number, got "${text}".`);

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { openCluster } from "../lab/faults/open.ts";
-import { chainText, longTroubles, statusTable } from "../lab/faults/table.ts";
+import { describeChain, formatLongProblems, formatStatusTable } from "../lab/faults/table.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { complain } from "../lib/terminal.ts";
@@ -10,24 +10,24 @@ import { fetchIdentities } from "../local/members/identities.ts";
 import { nodeName } from "../target/addresses.ts";
 import { withLocalOptions } from "../target/options.ts";
 
-type Parsed = { readonly dataDir: string; readonly compose?: string };
+type ParsedOptions = { readonly dataDir: string; readonly compose?: string };
 
 export function command(): Command {
   const status = newCommand({
     name: "status",
     description: "Shows the cluster that `start` or `docker compose up` runs from here.",
     examples: [
-      ["status", "each member's token, wallet, role, leader and health"],
-      ["status --json | jq .nodes[].status.role", "for programs"],
+      ["status", "shows each member's token, wallet, role, leader and health"],
+      ["status --json | jq .nodes[].status.role", "prints each node's role"],
     ],
-    ends: ["every node serves", "one does not, or nothing runs"],
+    exitMeanings: ["every node serves", "a node is not serving, or no cluster is running"],
   });
   return withLocalOptions(status);
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
   const status = command().parse(args, { from: "user" });
-  const { dataDir, compose = null } = status.opts<Parsed>();
+  const { dataDir, compose = null } = status.opts<ParsedOptions>();
   const dataDirIsDefault = status.getOptionValueSource("dataDir") === "default";
   const cluster = await openCluster({ dataDir, dataDirIsDefault, project: compose }, complain);
   const observation = await cluster.observe();
@@ -35,7 +35,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const exitCode = serves ? exitCodes.done : exitCodes.notDone;
   // A cluster that is starting has no contracts yet.
   const contracts = await cluster.contracts().catch(() => ({}));
-  const troubles = longTroubles(observation);
+  const troubles = formatLongProblems(observation);
   const responding = observation.nodes.filter((node) => node.status !== null);
   const identities = await fetchIdentities(responding.map(({ url }) => url));
   const nodes = observation.nodes.map((node) => {
@@ -43,9 +43,9 @@ export async function main(args: readonly string[]): Promise<Result> {
     return { ...node, name: nodeName(node.number), tokenId, wallet };
   });
   const text = [
-    statusTable(observation, identities),
+    formatStatusTable(observation, identities),
     "",
-    ...columns([["chain", chainText(observation)], ...Object.entries(contracts)]).map(
+    ...columns([["chain", describeChain(observation)], ...Object.entries(contracts)]).map(
       (row) => `  ${row}`,
     ),
     ...(troubles.length === 0 ? [] : ["", ...troubles]),

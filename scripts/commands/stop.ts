@@ -1,4 +1,4 @@
-/** `stop`: ends a cluster in the background, or what is left of a start that was killed. */
+/** `stop`: stops a cluster in the background, or the processes left over from a killed `start`. */
 
 import type { Command } from "commander";
 import { dataDirOption } from "../lib/arguments.ts";
@@ -12,9 +12,9 @@ export function command(): Command {
   return newCommand({
     name: "stop",
     description:
-      "Ends the cluster that runs on a data directory, and the containers of its deployments. Its data stay.",
-    examples: [["stop", "what `start --detach` left running"]],
-    ends: ["nothing runs there any more", "the data directory is damaged"],
+      "Stops the cluster that runs on a data directory, and the containers of its deployments. The data is kept.",
+    examples: [["stop", "stops the cluster of `start --detach`"]],
+    exitMeanings: ["the cluster is stopped", "the data directory is damaged"],
   }).addOption(dataDirOption("where the cluster keeps its data"));
 }
 

@@ -1,9 +1,9 @@
-/** `workload`: has a cluster's store accept a workload as a user, or no longer. The contract's owner decides. */
+/** `parseWorkload`: grants or revokes a workload's roles in a cluster's store. The contract's owner signs. */
 import { type Command, InvalidArgumentError } from "commander";
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../node/src/chain/abi/workloads.abi.ts";
-import { viewCalls } from "../../node/src/chain/contract/viewCalls.ts";
+import { createViewCalls } from "../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../node/src/chain/contract/workloads.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { factory } from "../contracts/factory.ts";
@@ -25,7 +25,7 @@ import {
   withClusterOptions,
 } from "../target/options.ts";
 
-type Parsed = SignerOptions &
+type ParsedOptions = SignerOptions &
   LocalOptions &
   ChainOptions & {
     readonly role?: string;
@@ -46,54 +46,61 @@ export function command(): Command {
   const unsigned = newCommand({
     name: "workload",
     description:
-      "Gives a workload a role in a cluster's store, on the chain: it proves by a quote that it is that app and " +
-      "runs that code (`admission`). Nodes follow within CHAIN_POLL_MS.",
+      "Grants a workload a role in a cluster's store, by a transaction. The workload proves its app id and " +
+      "compose hash with `admission`. Nodes apply the change within CHAIN_POLL_MS.",
     notes:
-      "The role is the store's: `etcdctl role add`, `role grant-permission`.\n" +
+      "Create the role in the store with `etcdctl role add` and `role grant-permission`.\n" +
       "Without --contract it changes the local cluster, whose chain signs for the owner.",
     examples: [
-      ["workload 4f0c…/9a31… --role shop", "allows it in the local cluster"],
-      ["workload 4f0c…/9a31… --role shop --contract 0x… --account me", "in any other"],
-      ["workload 4f0c…/9a31… --remove --contract 0x… --account me", "takes all its roles away"],
+      ["workload 4f0c…/9a31… --role shop", "grants the role in the local cluster"],
+      [
+        "workload 4f0c…/9a31… --role shop --contract 0x… --account me",
+        "grants it in another cluster",
+      ],
+      ["workload 4f0c…/9a31… --remove --contract 0x… --account me", "revokes all its roles"],
     ],
   })
-    .argument("<app-id/compose-hash>", "hex, as `admission` tells them", workload)
-    .option("--role <name>", "that it gets")
-    .option("--remove", "takes all roles from it", false)
-    .option("--yes", "sends without asking first", false);
+    .argument("<app-id/compose-hash>", "in hex, as `admission` prints them", parseWorkload)
+    .option("--role <name>", "the role to grant")
+    .option("--remove", "revoke all its roles", false)
+    .option("--yes", "send without asking for confirmation", false);
   withClusterOptions(unsigned, { url: null, cluster: null, rpc: rpcOption().env("ETH_RPC_URL") });
-  return withSigner(unsigned).option("--calldata", "or prints the calls, for a multisig", false);
+  return withSigner(unsigned).option(
+    "--calldata",
+    "print the calls instead of sending them, for a multisig",
+    false,
+  );
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
   const parsed = command().parse(args, { from: "user" });
-  const options = parsed.opts<Parsed>();
+  const options = parsed.opts<ParsedOptions>();
   const { role, remove } = options;
   if ((role === undefined) === !remove) throw new UsageError("expected --role or --remove");
   const isRpcGiven = parsed.getOptionValueSource("rpc") === "cli";
   const { contract, rpc, isLocal } = await placeOf(options, isRpcGiven);
   const user = parsed.processedArgs[0] as string;
   const price = 2n * (await viemAt(rpc).getGasPrice());
-  const owner = await ownerOf(rpc, contract);
-  // The chain cannot sign if votes own the local cluster.
-  const chainSigns = isLocal && !namesSigner(options) && (await isUnlocked(rpc, owner));
+  const owner = await readOwner(rpc, contract);
+  // The chain cannot sign if governance owns the local cluster.
+  const chainSigns = isLocal && !hasSignerOption(options) && (await isUnlocked(rpc, owner));
   const signing = chainSigns ? { ...options, unlocked: owner } : options;
   const signer = await openSigner(signing, { rpc, priceMax: price });
-  const steps = await stepsTo(rpc, { contract, owner, user, role: role ?? null });
+  const steps = await planSteps(rpc, { contract, owner, user, role: role ?? null });
   return confirmAndSend(rpc, steps, { signer, price, yes: options.yes }, { user, contract });
 }
 
-type Place = {
+type ContractTarget = {
   readonly contract: Address;
   readonly rpc: Endpoint;
   readonly isLocal: boolean;
 };
 
 /**
- * @param isRpcGiven as an option: the environment's does not mean that another cluster than the local one is meant
+ * @param isRpcGiven whether --rpc is on the command line; ETH_RPC_URL alone does not select a remote cluster
  * @throws UsageError
  */
-async function placeOf(options: Parsed, isRpcGiven: boolean): Promise<Place> {
+async function placeOf(options: ParsedOptions, isRpcGiven: boolean): Promise<ContractTarget> {
   const { dataDir, compose } = options;
   const isLocal = options.contract === undefined;
   if (isLocal && isRpcGiven) throw new UsageError("--rpc: expected --contract as well");
@@ -111,13 +118,20 @@ async function placeOf(options: Parsed, isRpcGiven: boolean): Promise<Place> {
   }
 }
 
-function namesSigner({ account, keystore, ledger, trezor, unlocked, calldata }: Parsed): boolean {
+function hasSignerOption({
+  account,
+  keystore,
+  ledger,
+  trezor,
+  unlocked,
+  calldata,
+}: ParsedOptions): boolean {
   return (
     [account, keystore, unlocked].some((way) => way !== undefined) || ledger || trezor || calldata
   );
 }
 
-type Wanted = {
+type RoleChange = {
   readonly contract: Address;
   readonly owner: Address;
   readonly user: string;
@@ -125,14 +139,14 @@ type Wanted = {
   readonly role: string | null;
 };
 
-async function stepsTo(
+async function planSteps(
   rpc: Endpoint,
-  { contract, owner, user, role }: Wanted,
+  { contract, owner, user, role }: RoleChange,
 ): Promise<readonly Step[]> {
-  const calls = viewCalls(rpc, workloadsContract);
+  const calls = createViewCalls(rpc, workloadsContract);
   const known = await readWorkloads(calls, contract, "latest");
-  const held = known.filter((each) => each.user === user).map((each) => each.role);
-  if (role === null ? held.length === 0 : held.includes(role)) return [];
+  const roles = known.filter((each) => each.user === user).map((each) => each.role);
+  if (role === null ? roles.length === 0 : roles.includes(role)) return [];
   const [appId, composeHash] = user.split("/").map((part) => `0x${part}` as const);
   const named = [contract, appId ?? "0x", composeHash ?? "0x"] as const;
   const data =
@@ -141,8 +155,8 @@ async function stepsTo(
       : AbiFunction.encodeData(functions.allow, [...named, role]);
   const what = role === null ? "take all roles from it" : `give it the role ${role}`;
   const call = { to: workloadsContract, data, value: 0n, gas: gas.change } as const;
-  const isThere = await hasCode(rpc, workloadsContract);
-  return [...(isThere ? [] : [creation]), { what, by: owner, ...call }];
+  const contractExists = await hasCode(rpc, workloadsContract);
+  return [...(contractExists ? [] : [creation]), { what, by: owner, ...call }];
 }
 
 /** Anyone can create it, once for each chain. */
@@ -156,12 +170,12 @@ const creation: Step = {
   creates: workloadsContract,
 };
 
-async function ownerOf(rpc: Endpoint, contract: Address): Promise<Address> {
+async function readOwner(rpc: Endpoint, contract: Address): Promise<Address> {
   const read = { address: contract, abi: membershipAbi, functionName: "owner" } as const;
   return (await viemAt(rpc).readContract(read)).toLowerCase() as Address;
 }
 
-function workload(text: string): string {
+function parseWorkload(text: string): string {
   if (/^[0-9a-f]{40}\/[0-9a-f]{64}$/i.test(text)) return text.toLowerCase();
   throw new InvalidArgumentError("Expected 40 hex digits, a slash, and 64 hex digits.");
 }

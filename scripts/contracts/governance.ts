@@ -8,7 +8,7 @@ import * as ContractAddress from "ox/ContractAddress";
 import * as Hex from "ox/Hex";
 import * as Value from "ox/Value";
 import { clusterTokenAbi } from "../../node/src/chain/abi/governance.abi.ts";
-import { answerAs, type Endpoint, hexText } from "../../node/src/chain/endpoints/rpc.ts";
+import { type Endpoint, hexText, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
 import { type Build, currentBuild, findDeployedBuild, type VoteTiming } from "./builds/build.ts";
 import { developer } from "./deploymentBook.ts";
 import { type Creation, encodeCreation } from "./factory.ts";
@@ -115,7 +115,7 @@ export async function readGovernanceAddresses(
   await readVersion(rpc, governance, "ClusterGovernance");
   const parts = Object.entries(getters).map(async ([name, getter]) => {
     const call = { to: governance, data: AbiFunction.encodeData(getter) };
-    const response = answerAs(hexText, await rpc.call("eth_call", [call, "latest"]), name);
+    const response = parseResult(hexText, await rpc.call("eth_call", [call, "latest"]), name);
     if (response === "0x") throw new Error(`there is no ClusterGovernance at ${governance}`);
     const part = AbiFunction.decodeResult(getter, response as Hex.Hex);
     return [name, part.toLowerCase()] as const;

@@ -4,7 +4,7 @@ import * as Hex from "ox/Hex";
 import { z } from "zod";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { contractVersion } from "../../node/src/chain/contract/version.ts";
-import { answerAs, type Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { type Endpoint, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
 import { fetchQuantity } from "./outbox.ts";
 
 export type RegisteredNode = {
@@ -85,7 +85,7 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
       throw error;
     });
     await version;
-    return answerAs(
+    return parseResult(
       bytesSchema,
       await rpc.call("eth_call", [{ to: contract, data }, block]),
       "eth_call of the membership contract",

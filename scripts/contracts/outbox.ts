@@ -3,9 +3,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import * as Hex from "ox/Hex";
 import { z } from "zod";
 import {
-  answerAs,
   type Endpoint,
   hexNumber,
+  parseResult,
   RpcRefusal,
 } from "../../node/src/chain/endpoints/rpc.ts";
 import { revertText } from "../../node/src/chain/errors.ts";
@@ -46,7 +46,7 @@ const pollMs = 20;
  */
 export async function openOutbox(rpc: Endpoint, account?: string): Promise<Outbox> {
   const accounts = account === undefined ? await rpc.call("eth_accounts", []) : [account];
-  const [from] = answerAs(accountsSchema, accounts, "eth_accounts");
+  const [from] = parseResult(accountsSchema, accounts, "eth_accounts");
   if (from === undefined) {
     throw new Error("the chain has no unlocked account; expected a development chain like anvil");
   }
@@ -65,7 +65,7 @@ export async function openOutbox(rpc: Endpoint, account?: string): Promise<Outbo
       const usedNonce = nonce++;
       const transaction = { ...fields, nonce: Hex.fromNumber(usedNonce) };
       const response = await rpc.call("eth_sendTransaction", [transaction]).catch(refuse);
-      sent.push({ purpose, hash: answerAs(hashSchema, response, "eth_sendTransaction") });
+      sent.push({ purpose, hash: parseResult(hashSchema, response, "eth_sendTransaction") });
       return usedNonce;
     },
     async settled(timeoutMs) {
@@ -81,7 +81,7 @@ export async function fetchQuantity(
   method: string,
   params: readonly unknown[],
 ): Promise<bigint> {
-  return BigInt(answerAs(hexNumber, await rpc.call(method, params), method));
+  return BigInt(parseResult(hexNumber, await rpc.call(method, params), method));
 }
 
 function describeRpcError(error: Error): string {
@@ -105,7 +105,7 @@ async function requireSuccess(
 ) {
   for (;;) {
     const response = await rpc.call("eth_getTransactionReceipt", [hash]);
-    const receipt = answerAs(receiptSchema, response, "eth_getTransactionReceipt");
+    const receipt = parseResult(receiptSchema, response, "eth_getTransactionReceipt");
     if (receipt !== null && BigInt(receipt.status) === 1n) return;
     if (receipt !== null) throw new Error(`cannot ${purpose}: transaction ${hash} was reverted`);
     if (performance.now() > deadlineMs) {

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { clusterGovernorAbi } from "../../node/src/chain/abi/governance.abi.ts";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../node/src/chain/abi/workloads.abi.ts";
-import { answerAs, type Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { type Endpoint, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
 import { shellWord } from "../lib/shellWord.ts";
 import { legacyMembershipAbi } from "./legacyMembershipAbi.ts";
 import { fetchQuantity } from "./outbox.ts";
@@ -55,7 +55,7 @@ export async function findProposal(
   rpc: Endpoint,
 ): Promise<bigint | null> {
   const filter = { address: governor, topics: [AbiEvent.getSelector(created)], fromBlock: "0x0" };
-  const logs = answerAs(logsShape, await rpc.call("eth_getLogs", [filter]), "eth_getLogs");
+  const logs = parseResult(logsShape, await rpc.call("eth_getLogs", [filter]), "eth_getLogs");
   for (const log of logs) {
     const { proposalId, targets, calldatas } = AbiEvent.decode(created, log);
     const matches = calldatas.some(

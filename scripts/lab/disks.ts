@@ -10,11 +10,11 @@ const sizeMiB = 128;
 
 export type SmallDisks = {
   /** Why disks cannot be filled here; `null` if they can. */
-  readonly unfillable: string | null;
+  readonly unfillableReason: string | null;
   /** Fills the node's disk. Returns a function that makes room again. */
   fill(number: number): Promise<() => Promise<void>>;
   /** All nodes must have ended. @param keepIn a folder for copies of the disks; `null`: none */
-  settle(keepIn: string | null): Promise<void>;
+  close(keepIn: string | null): Promise<void>;
 };
 
 /**
@@ -25,7 +25,7 @@ export async function openSmallDisks(folders: readonly string[]): Promise<SmallD
   for (const folder of folders) await makeFolder(folder);
   const mounted: string[] = [];
   return {
-    unfillable: mountAll(folders, mounted),
+    unfillableReason: mountAll(folders, mounted),
     async fill(number) {
       const folder = folders[number - 1] ?? "";
       const ballast = join(folder, "ballast");
@@ -36,7 +36,7 @@ export async function openSmallDisks(folders: readonly string[]): Promise<SmallD
       });
       return () => rm(ballast, { force: true });
     },
-    async settle(keepIn) {
+    async close(keepIn) {
       try {
         for (const folder of folders) {
           if (keepIn === null) await emptyFolder(folder);

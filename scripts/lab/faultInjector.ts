@@ -10,7 +10,7 @@
 import type { Contracts } from "../contracts/contracts.ts";
 import { ChangeError } from "../lib/failure.ts";
 import type { Blocks } from "../local/chain/blocks.ts";
-import type { LeverRequest } from "../local/control/words.ts";
+import type { EnvironmentFaultRequest } from "../local/control/words.ts";
 import { nodeName } from "../target/addresses.ts";
 import type { Observation } from "./observation.ts";
 
@@ -24,7 +24,7 @@ export type Breakable = {
   readonly chain: ChainFaults;
   readonly agents: AgentFaults;
   /** Breaks the links, RPC endpoints and clocks of nodes. */
-  pull(request: LeverRequest): Promise<void>;
+  pull(request: EnvironmentFaultRequest): Promise<void>;
   /** Undoes everything that `applyFault` did. */
   releaseLevers(): Promise<void>;
   /** The leader itself calls the contract. */

@@ -1,15 +1,15 @@
 /** Reads from logs what nodes reported of themselves. */
-import type { Election, Ending } from "./subject.ts";
+import type { Election, NodeExit } from "./subject.ts";
 
 export type NodeReports = {
   readonly elections: readonly Election[];
-  readonly endings: readonly Ending[];
+  readonly endings: readonly NodeExit[];
 };
 
 /** @param text a node's log: a JSON object a line, and the output of a crash */
 export function readNodeLog(node: string, text: string): NodeReports {
   const elections: Election[] = [];
-  const endings: Ending[] = [];
+  const endings: NodeExit[] = [];
   for (const line of text.split("\n")) {
     const entry = parse(line);
     if (entry === null) continue;
@@ -17,11 +17,11 @@ export function readNodeLog(node: string, text: string): NodeReports {
     if (event === "became-leader") elections.push({ node, boot: String(pid), term: Number(term) });
     if (typeof exitCode === "number") endings.push({ node, exitCode, why: String(why) });
   }
-  return { elections, endings: [...endings, ...crashesIn(node, text)] };
+  return { elections, endings: [...endings, ...findCrashes(node, text)] };
 }
 
 /** If nobody caught an error, Node.js itself reports why it ends. */
-function crashesIn(node: string, text: string): readonly Ending[] {
+function findCrashes(node: string, text: string): readonly NodeExit[] {
   const thrown = /^(?:\w*Error\b.*|node:internal.*|FATAL ERROR.*)$/m.exec(text);
   const uncaught = thrown !== null && /^Node\.js v\d+/m.test(text);
   return uncaught ? [{ node, exitCode: 1, why: thrown[0] }] : [];

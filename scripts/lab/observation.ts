@@ -1,6 +1,6 @@
 /** The state of a cluster as seen from outside, at one moment. */
-import type { Mark } from "../local/control/words.ts";
-import { type NodeStatus, statusAt } from "../local/members/status.ts";
+import type { FaultLabel } from "../local/control/words.ts";
+import { fetchStatus, type NodeStatus } from "../local/members/status.ts";
 import { checkHealth } from "../local/node.ts";
 
 export type ObservedNode = {
@@ -13,7 +13,7 @@ export type ObservedNode = {
   /** Why the node does not serve; `null`: it serves. */
   readonly trouble: string | null;
   /** Faults on the node. */
-  readonly marks: readonly Mark[];
+  readonly marks: readonly FaultLabel[];
 };
 
 export type Observation = {
@@ -23,7 +23,7 @@ export type Observation = {
   readonly head: number | null;
 };
 
-export const agentlessMark: Mark = { text: "no guest agent", hampers: true };
+export const agentlessMark: FaultLabel = { text: "no guest agent", hampers: true };
 /** The timeout of the second request to a node that missed the first. */
 const secondTimeoutMs = 5_000;
 
@@ -37,30 +37,30 @@ export async function observeNode(
   if (seen.process !== "runs") return { ...seen, status: null, trouble: seen.process };
   const { url } = seen;
   const [status, { trouble }] = await Promise.all([
-    statusAt(url).then((first) => first ?? statusAt(url, secondTimeoutMs)),
+    fetchStatus(url).then((first) => first ?? fetchStatus(url, secondTimeoutMs)),
     checkHealth(url).then((first) => (first.responded ? first : checkHealth(url, secondTimeoutMs))),
   ]);
   return { ...seen, status, trouble };
 }
 
 /** Whether a fault on the node may keep it from serving. */
-export function isHampered({ marks }: ObservedNode): boolean {
+export function isImpaired({ marks }: ObservedNode): boolean {
   return marks.some(({ hampers }) => hampers);
 }
 
 /** The leader of the newest term, by its own account; `null`: nobody leads. */
-export function leaderIn(nodes: readonly ObservedNode[]): ObservedNode | null {
+export function findLeader(nodes: readonly ObservedNode[]): ObservedNode | null {
   const leading = nodes.filter(({ status }) => status?.role === "leader");
   return leading.sort((a, b) => (b.status?.term ?? 0) - (a.status?.term ?? 0))[0] ?? null;
 }
 
-export function numbersThat(
+export function nodesInState(
   process: ObservedNode["process"],
   { nodes }: Observation,
 ): readonly number[] {
   return nodes.filter((node) => node.process === process).map(({ number }) => number);
 }
 
-export function numbersThatServe({ nodes }: Observation): readonly number[] {
+export function servingNodes({ nodes }: Observation): readonly number[] {
   return nodes.filter(({ trouble }) => trouble === null).map(({ number }) => number);
 }

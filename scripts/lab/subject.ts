@@ -4,26 +4,25 @@ import type { DiskConditions } from "./diskFaults/conditions.ts";
 import type { Breakable } from "./faultInjector.ts";
 
 /**
- * Abilities that some subjects lack. `shaping` covers all faults of links between nodes, except a
- * cut both ways.
+ * Capabilities that some clusters lack. `shaping` covers all faults of links between nodes, except a two-way partition.
  */
-export type Ability = "shaping" | "mount" | "rpc";
+export type Capability = "shaping" | "mount" | "rpc";
 
 /** Why clusters of containers lack an ability, as far as that is known before one is started. */
-export const containersLack: ReadonlyMap<Ability, string> = new Map([
+export const unsupportedInContainers: ReadonlyMap<Capability, string> = new Map([
   [
     "shaping",
-    "docker's networks part containers and join them; they neither delay nor lose, nor cut one way",
+    "Docker networks can only disconnect containers; they cannot delay or drop packets, or cut one direction",
   ],
 ]);
 
-export type SubjectNode = {
+export type NodeUnderTest = {
   readonly name: string;
   /** The node's URL for clients. */
   readonly url: string;
 };
 
-export type SubjectOptions = {
+export type ClusterUnderTestOptions = {
   /** All files of the run are below it. */
   readonly dataDir: string;
   readonly nodeCount: number;
@@ -32,12 +31,12 @@ export type SubjectOptions = {
   readonly report: (line: string) => void;
 };
 
-export type Subject = {
+export type ClusterUnderTest = {
   readonly cluster: Breakable;
   /** node1 is the first. */
-  readonly nodes: readonly SubjectNode[];
-  /** The abilities that this subject lacks, and why, for people. */
-  readonly lacks: ReadonlyMap<Ability, string>;
+  readonly nodes: readonly NodeUnderTest[];
+  /** The capabilities that this cluster lacks, each with a readable reason. */
+  readonly unsupported: ReadonlyMap<Capability, string>;
   /** Fills the file system of a node's disk, which needs `mount`. Returns a function that makes room again. */
   fillDisk(number: number): Promise<() => Promise<void>>;
   /** Makes a node's disk slow or full from within its process. */
@@ -69,18 +68,18 @@ export type Evidence = {
   /** Elections won, from the log of each boot that became leader. */
   readonly elections: readonly Election[];
   /** Nodes that ended by themselves. */
-  readonly endings: readonly Ending[];
+  readonly endings: readonly NodeExit[];
   /** Mandates that the contract's present chain shows as begun, in its order. */
-  readonly mandates: readonly number[] | Unseen;
+  readonly mandates: readonly number[] | Unobserved;
 };
 
 /** Stands for something that could not be observed. */
-export type Unseen = {
+export type Unobserved = {
   /** The reason, for people. */
   readonly unseen: string;
 };
 
-export function unseen(error: unknown): Unseen {
+export function unseen(error: unknown): Unobserved {
   return { unseen: reasonOf(error) };
 }
 
@@ -90,4 +89,4 @@ export type Election = {
   readonly boot: string;
   readonly term: number;
 };
-export type Ending = { readonly node: string; readonly exitCode: number; readonly why: string };
+export type NodeExit = { readonly node: string; readonly exitCode: number; readonly why: string };

@@ -59,21 +59,24 @@ export function wei(text: string): bigint {
   throw new InvalidArgumentError("Expected a number of coins, such as 0.5.");
 }
 
-/** The options for a signer. @param unlocked about an account that a development chain signs for */
+/**
+ * The options for a signer.
+ * @param unlocked the help text of `--unlocked`
+ */
 export function withSigner(
   command: Command,
-  unlocked = "or has a development chain sign for that account",
+  unlocked = "let a development chain sign for this account",
 ): Command {
   return command
-    .option("--account <name>", "signs with this keystore of Foundry's")
-    .option("--keystore <file>", "or with this one")
+    .option("--account <name>", "sign with this Foundry keystore")
+    .option("--keystore <file>", "sign with this keystore file")
     .addOption(
       new Option("--password-file <file>", "a file with the keystore's password").env(
         "ETH_PASSWORD",
       ),
     )
-    .option("--ledger", "or with a Ledger", false)
-    .option("--trezor", "or with a Trezor", false)
+    .option("--ledger", "sign with a Ledger", false)
+    .option("--trezor", "sign with a Trezor", false)
     .option("--unlocked <address>", unlocked, address);
 }
 
@@ -86,7 +89,7 @@ export function cores(text: string): number {
 
 type Variables = Readonly<Record<string, string>>;
 
-/** Everybody on this machine can read command lines, so a value may be in the environment. */
+/** Any local user can read command lines, so a bare name takes its value from the environment. */
 export function variable(text: string, before: Variables): Variables {
   const [, name = "", value = process.env[name]] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
   if (name !== "" && value !== undefined) return { ...before, [name]: value };

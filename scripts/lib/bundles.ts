@@ -6,7 +6,7 @@ export const bundleName = (program: string): string =>
   program.replaceAll("/", "-").replace(/\.ts$/, ".mjs");
 
 /** @returns null unless tests run with bundles */
-export function bundleOf(program: string): string | null {
+export function findBundle(program: string): string | null {
   const { DSTACK_CLUSTER_BUNDLES: folder } = process.env;
   return folder === undefined ? null : join(folder, bundleName(program));
 }

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { StartError } from "./failure.ts";
-import { identityOf, type ProcessIdentity } from "./identity.ts";
+import { identifyProcess, type ProcessIdentity } from "./identity.ts";
 
 export type Command = {
   readonly program: string;
@@ -12,14 +12,14 @@ export type Command = {
   readonly logFile: string;
 };
 
-export type Ending = { readonly code: number | null; readonly signal: NodeJS.Signals | null };
+export type ExitStatus = { readonly code: number | null; readonly signal: NodeJS.Signals | null };
 
 export type Child = {
   readonly identity: ProcessIdentity;
   /** Resolves once the process is gone; never rejects. */
-  readonly ended: Promise<Ending>;
+  readonly ended: Promise<ExitStatus>;
   /** How the process ended; `null` while it runs. */
-  ending(): Ending | null;
+  ending(): ExitStatus | null;
   signal(signal: NodeJS.Signals): void;
 };
 
@@ -34,15 +34,15 @@ export async function run(command: Command): Promise<Child> {
       // which then stops everything in order.
       detached: true,
     });
-    return await running(child, command);
+    return await waitForSpawn(child, command);
   } finally {
     closeSync(log);
   }
 }
 
-function running(child: ChildProcess, command: Command): Promise<Child> {
-  let ending: Ending | null = null;
-  const ended = new Promise<Ending>((resolve) => {
+function waitForSpawn(child: ChildProcess, command: Command): Promise<Child> {
+  let ending: ExitStatus | null = null;
+  const ended = new Promise<ExitStatus>((resolve) => {
     child.once("exit", (code, signal) => {
       ending = { code, signal };
       resolve(ending);
@@ -55,7 +55,7 @@ function running(child: ChildProcess, command: Command): Promise<Child> {
     child.once("spawn", () => {
       const pid = child.pid ?? 0;
       resolve({
-        identity: identityOf(pid) ?? { pid, bornAt: "ended at once" },
+        identity: identifyProcess(pid) ?? { pid, bornAt: "ended at once" },
         ended,
         ending: () => ending,
         signal: (signal) => {
@@ -67,6 +67,6 @@ function running(child: ChildProcess, command: Command): Promise<Child> {
   });
 }
 
-export function describeEnding({ code, signal }: Ending): string {
+export function describeExit({ code, signal }: ExitStatus): string {
   return signal === null ? `ended with exit code ${code}` : `was ended by ${signal}`;
 }

@@ -4,11 +4,11 @@
  */
 import { Command, Help } from "commander";
 import { reasonOf } from "./failure.ts";
-import { answer, complain, keepOutput, say } from "./terminal.ts";
+import { complain, printJson, printLine, reserveStdout } from "./terminal.ts";
 
 export const exitCodes = {
   done: 0,
-  /** The command was refused or failed, or what it checked is not as it should be. */
+  /** The command was refused or failed, or a check did not pass. */
   notDone: 1,
   /** Nothing was done: an option, or the thing that it names, cannot be used. */
   misused: 2,
@@ -27,32 +27,32 @@ class HelpWanted extends Error {
 /** The result of a command. */
 export type Result = {
   readonly exitCode: number;
-  /** The output of `--json`. If it has an `error`, one sentence, people are told that too. */
+  /** The output of `--json`. If it has an `error`, that sentence is also printed to standard error. */
   readonly document: object;
-  /** The output without `--json`; absent if everything was said on the way. */
+  /** The output without `--json`; absent if everything was already printed. */
   readonly text?: string;
-  /** Work that goes on after the output, such as a cluster in the foreground. */
+  /** Work that continues after the output, such as a cluster in the foreground. */
   readonly rest?: Promise<unknown>;
 };
 
 /** A command. Nothing of it is loaded before it is needed. */
-export type Row = {
+export type CommandEntry = {
   readonly about: string;
-  /** It runs nodes, or jobs: both need what the caller's Node.js may lack. */
+  /** It runs nodes or jobs, which may need a newer Node.js than the caller's. */
   readonly runsNodes?: true;
   /** Whether it locks a folder with these arguments. That needs SQLite, and so the same Node.js as nodes. */
   readonly locksFolder?: (args: readonly string[]) => boolean;
   /** A module that defines the command's options and arguments. */
   readonly options: () => Promise<{ readonly command: () => Command }>;
-  /** A module that carries it out; `args` are those after the command's name. */
+  /** A module that runs the command; `args` are those after the command's name. */
   readonly program: () => Promise<{
     readonly main: (args: readonly string[], all: Commands) => Promise<Result>;
   }>;
 };
 
-export type Commands = ReadonlyMap<string, Row>;
+export type Commands = ReadonlyMap<string, CommandEntry>;
 
-export type About = {
+export type CommandHelp = {
   readonly name: string;
   readonly description: string;
   /** Arguments after `dstack-cluster`, and their effect. */
@@ -60,12 +60,18 @@ export type About = {
   /** Anything else that users should know, shown before the examples. */
   readonly notes?: string;
   /** The meaning of exit codes 0 and 1 for this command. */
-  readonly ends?: readonly [done: string, notDone: string];
+  readonly exitMeanings?: readonly [done: string, notDone: string];
 };
 
 const exampleWidth = 44;
 
-export function newCommand({ name, description, examples, notes, ends }: About): Command {
+export function newCommand({
+  name,
+  description,
+  examples,
+  notes,
+  exitMeanings: ends,
+}: CommandHelp): Command {
   const [done, notDone] = ends ?? ["done", "refused or failed"];
   const after = [
     ...(notes === undefined ? [] : [notes.trim(), ""]),
@@ -83,7 +89,7 @@ export function newCommand({ name, description, examples, notes, ends }: About):
   };
   return new Command(`dstack-cluster ${name}`)
     .description(description)
-    .option(jsonFlag, "prints one JSON document, even on failure")
+    .option(jsonFlag, "print one JSON document, even on failure")
     .helpOption("-h, --help", "show this help")
     .helpCommand(false)
     .allowExcessArguments(false)
@@ -118,15 +124,15 @@ function optionsInOrder(command: Command) {
  * Runs a command and reports its result. With `--json`, it prints exactly one document on the
  * standard output, also after a failure.
  */
-export async function exitCodeOf(
+export async function runAndReport(
   args: readonly string[],
   work: () => Promise<Result>,
 ): Promise<number> {
-  const isForPrograms = args.includes(jsonFlag);
-  keepOutput(isForPrograms);
-  const { exitCode, document, text, rest } = await resultOf(work);
-  if (isForPrograms) answer(document);
-  else if (text !== undefined) say(text);
+  const isJson = args.includes(jsonFlag);
+  reserveStdout(isJson);
+  const { exitCode, document, text, rest } = await catchToResult(work);
+  if (isJson) printJson(document);
+  else if (text !== undefined) printLine(text);
   if ("error" in document) complain(`error: ${document.error}`);
   try {
     await rest;
@@ -138,7 +144,7 @@ export async function exitCodeOf(
 }
 
 /** Returns the command's result, or the one that its error stands for. */
-export async function resultOf(work: () => Promise<Result>): Promise<Result> {
+export async function catchToResult(work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();
   } catch (error) {

@@ -1,4 +1,4 @@
-/** Lengths of time as people write them: `+1h`, `-30m`. */
+/** Human-readable durations: `+1h`, `-30m`. */
 import { InvalidArgumentError } from "commander";
 
 const unitMs = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 } as const;
@@ -20,7 +20,10 @@ export function readDuration(text: string): number {
   );
 }
 
-/** Uses the largest unit that leaves no rest. @param ms whole seconds, not 0 */
+/**
+ * Uses the largest unit that leaves no remainder.
+ * @param ms whole seconds, not 0
+ */
 export function signedDuration(ms: number): string {
   const units = Object.keys(unitMs) as readonly Unit[];
   const unit = units.find((each) => ms % unitMs[each] === 0) ?? "s";

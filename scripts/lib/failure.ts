@@ -3,7 +3,7 @@ export class StartError extends Error {
   override readonly name: string = "StartError";
 }
 
-/** The reason why a change of the members was refused or is not done, likewise. */
+/** The reason why a membership change was refused or did not finish, as a sentence that a user can act on. */
 export class ChangeError extends Error {
   override readonly name: string = "ChangeError";
 }

@@ -5,13 +5,13 @@ import { npmProgram } from "./npmProgram.ts";
 export type FoundryProgram = "anvil" | "cast" | "forge";
 
 /**
- * Path of the program itself, as `npm ci` brings it. The wrapper in `node_modules/.bin` ends with 0 even if the program
- * does not, and leaves it behind when it is killed.
+ * Path of the program itself, as `npm ci` installs it. The wrapper in `node_modules/.bin` exits with 0 even if the program
+ * fails, and leaves it running when the wrapper is killed.
  *
  * @throws Error if it is not installed for this platform
  */
 export function foundryProgram(name: FoundryProgram): string {
-  const source = sourceOf(name);
+  const source = platformPackage(name);
   try {
     return createRequire(import.meta.url).resolve(`${source}/bin/${name}`);
   } catch (error) {
@@ -26,18 +26,18 @@ export function foundryProgram(name: FoundryProgram): string {
  *
  * @throws StartError that says what else can be done
  */
-export async function fetchedFoundryProgram(name: FoundryProgram): Promise<string> {
+export async function findOrFetchFoundryProgram(name: FoundryProgram): Promise<string> {
   try {
     return foundryProgram(name);
   } catch {
     const dependency = `@foundry-rs/${name}`;
-    const program = { dependency, source: sourceOf(name), file: `bin/${name}` };
+    const program = { dependency, source: platformPackage(name), file: `bin/${name}` };
     const path = name === "anvil" ? ", or set ANVIL to the path of one" : "";
     return npmProgram(program, `install ${dependency} with npm${path}`);
   }
 }
 
-function sourceOf(name: FoundryProgram): string {
+function platformPackage(name: FoundryProgram): string {
   const architecture = process.arch === "x64" ? "amd64" : process.arch;
   return `@foundry-rs/${name}-${process.platform}-${architecture}`;
 }

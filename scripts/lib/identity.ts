@@ -1,6 +1,6 @@
 /**
- * Identifies a process that outlives its starter, by pid and time of birth. The system gives a pid
- * to another program sooner or later, which must not be ended by mistake.
+ * Identifies a process that outlives its starter, by pid and start time. The system reuses pids, and another program
+ * must not be killed by mistake.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -11,14 +11,16 @@ export type ProcessIdentity = {
   readonly bornAt: string;
 };
 
-/** @returns `null` if no such process runs, or it has ended and only waits for its parent */
-export function identityOf(pid: number): ProcessIdentity | null {
-  const bornAt = existsSync("/proc/self/stat") ? bornAtOnLinux(pid) : bornAtByPs(pid);
+/** @returns `null` if no such process runs, or it is a zombie */
+export function identifyProcess(pid: number): ProcessIdentity | null {
+  const bornAt = existsSync("/proc/self/stat")
+    ? readStartTimeOnLinux(pid)
+    : readStartTimeWithPs(pid);
   return bornAt === null ? null : { pid, bornAt };
 }
 
 export function isRunning(process: ProcessIdentity): boolean {
-  return identityOf(process.pid)?.bornAt === process.bornAt;
+  return identifyProcess(process.pid)?.bornAt === process.bornAt;
 }
 
 /** Signals this very process, and never another one that has its pid by now. */
@@ -31,7 +33,7 @@ export function signalVerified(identity: ProcessIdentity, signal: NodeJS.Signals
   }
 }
 
-function bornAtOnLinux(pid: number): string | null {
+function readStartTimeOnLinux(pid: number): string | null {
   const stat = readOrNull(`/proc/${pid}/stat`);
   if (stat === null) return null;
   // The second field is the program's name and may hold spaces and brackets: count from its end.
@@ -40,7 +42,7 @@ function bornAtOnLinux(pid: number): string | null {
   return bornAt === undefined || state === "Z" || state === "X" ? null : bornAt;
 }
 
-function bornAtByPs(pid: number): string | null {
+function readStartTimeWithPs(pid: number): string | null {
   try {
     const out = execFileSync("ps", ["-o", "state=,lstart=", "-p", String(pid)], {
       encoding: "utf8",

@@ -5,10 +5,10 @@ import { readFile, writeFile } from "node:fs/promises";
 import { decodeText } from "../../node/src/textFile.ts";
 import { UsageError } from "./command.ts";
 import { reasonOf } from "./failure.ts";
-import { say } from "./terminal.ts";
+import { printLine } from "./terminal.ts";
 
 /** @returns 32 bytes as 0x-hex; a new key if there is no such file @throws UsageError */
-export async function keyIn(file: string): Promise<string> {
+export async function loadOrCreateKey(file: string): Promise<string> {
   try {
     const text = decodeText(await readFile(file)).trim();
     if (/^(0x)?[0-9a-fA-F]{64}$/.test(text)) return `0x${text.replace(/^0x/, "")}`;
@@ -21,6 +21,6 @@ export async function keyIn(file: string): Promise<string> {
   }
   const key = `0x${randomBytes(32).toString("hex")}`;
   await writeFile(file, `${key}\n`, { mode: 0o600, flag: "wx" });
-  say(`a new key is in ${file}: whoever has it speaks for its address`);
+  printLine(`a new key is in ${file}: anyone who has it controls its address`);
   return key;
 }

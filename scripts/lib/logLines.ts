@@ -1,9 +1,9 @@
-/** The end of a process's log, for people who want to know why the process is gone. */
+/** The end of a process's log, to show why the process exited. */
 import { readFileSync } from "node:fs";
 
-const shownMax = 6;
-/** Fields that every log line has, and that nobody looks for. */
-const beside = new Set(["level", "time", "pid", "hostname", "version", "part", "msg"]);
+const linesMax = 6;
+/** Fields that every log line has, and that are not shown. */
+const commonFields = new Set(["level", "time", "pid", "hostname", "version", "part", "msg"]);
 
 /**
  * For a log in JSON, its last warnings and errors. For any other, its last lines.
@@ -11,23 +11,23 @@ const beside = new Set(["level", "time", "pid", "hostname", "version", "part", "
  * @returns at most six lines, none if there is no log
  */
 export function lastLines(logFile: string): readonly string[] {
-  const lines = textOf(logFile)
+  const lines = readLog(logFile)
     .split("\n")
     .filter((line) => line !== "");
   return lines
-    .map(readable)
+    .map(formatLine)
     .filter((line) => line !== null)
-    .slice(-shownMax);
+    .slice(-linesMax);
 }
 
 /** `null`: the line is only informational. */
-function readable(line: string): string | null {
-  const entry = entryIn(line);
+function formatLine(line: string): string | null {
+  const entry = parseEntry(line);
   if (entry === null) return line;
   const { level, time, msg } = entry;
   if (level === "debug" || level === "info") return null;
   const fields = Object.entries(entry)
-    .filter(([name]) => !beside.has(name))
+    .filter(([name]) => !commonFields.has(name))
     .map(
       ([name, value]) => `${name}: ${typeof value === "string" ? value : JSON.stringify(value)}`,
     );
@@ -35,7 +35,7 @@ function readable(line: string): string | null {
   return `${clock} ${level}: ${msg}${fields.length === 0 ? "" : ` (${fields.join(", ")})`}`;
 }
 
-function entryIn(line: string): Readonly<Record<string, unknown>> | null {
+function parseEntry(line: string): Readonly<Record<string, unknown>> | null {
   if (!line.startsWith("{")) return null;
   try {
     const entry = JSON.parse(line) as Readonly<Record<string, unknown>>;
@@ -45,7 +45,7 @@ function entryIn(line: string): Readonly<Record<string, unknown>> | null {
   }
 }
 
-function textOf(file: string): string {
+function readLog(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch {

@@ -1,5 +1,5 @@
 /** The names by which commands call members: those of their tokens, as in the nodes' own logs. */
-import { tokenNameFinder } from "../../node/src/chain/contract/tokenNames.ts";
+import { createTokenNameFinder } from "../../node/src/chain/contract/tokenNames.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { createMemberNames } from "../../node/src/runtime/contract/memberNames.ts";
 import type { ChainView } from "../../node/src/runtime/ports.ts";
@@ -20,7 +20,7 @@ export async function readMemberNames(
   const names = createMemberNames();
   names.onView(cluster);
   const records = [...cluster.members, ...cluster.pending];
-  const find = tokenNameFinder(rpc, contract, searchLimits);
+  const find = createTokenNameFinder(rpc, contract, searchLimits);
   await find({
     tokenIds: records.map(({ tokenId }) => tokenId),
     newestBlock: cluster.block.number,

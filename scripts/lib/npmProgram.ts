@@ -24,14 +24,14 @@ export type NpmProgram = {
 const { XDG_CACHE_HOME: cacheHome = join(homedir(), ".cache") } = process.env;
 
 /**
- * @param remedy what a user can do who has no access to the registry
+ * @param remedy advice for a user who cannot reach the registry
  * @throws StartError with npm's reason, and the remedy
  */
 export async function npmProgram(
   { dependency, source, file }: NpmProgram,
   remedy: string,
 ): Promise<string> {
-  const version = versionOf(dependency);
+  const version = readPinnedVersion(dependency);
   const folder = join(cacheHome, "dstack-cluster", `${source.replace("/", "-")}-${version}`);
   const program = join(folder, "node_modules", source, file);
   if (existsSync(program)) return program;
@@ -48,13 +48,13 @@ export async function npmProgram(
   return program;
 }
 
-/** Two commands may fetch the same: the folder appears whole, and the first one stays. */
-async function fetchInto(folder: string, wanted: string): Promise<void> {
+/** Two commands may fetch the same package: the folder appears atomically, and the first one wins. */
+async function fetchInto(folder: string, packageSpec: string): Promise<void> {
   await makeFolder(dirname(folder));
   const fresh = await mkdtemp(`${folder}.`);
   try {
     const options = ["--ignore-scripts", "--no-save", "--no-audit", "--no-fund", "--no-global"];
-    await promisify(execFile)("npm", ["install", "--prefix", fresh, ...options, wanted]);
+    await promisify(execFile)("npm", ["install", "--prefix", fresh, ...options, packageSpec]);
     await rename(fresh, folder).catch((error: unknown) => {
       if (!existsSync(folder)) throw error;
     });
@@ -63,7 +63,7 @@ async function fetchInto(folder: string, wanted: string): Promise<void> {
   }
 }
 
-function versionOf(dependency: string): string {
+function readPinnedVersion(dependency: string): string {
   const manifest = readFileSync(new URL("../../package.json", import.meta.url), "utf8");
   const { devDependencies } = JSON.parse(manifest) as {
     readonly devDependencies: Readonly<Record<string, string>>;

@@ -1,6 +1,4 @@
-/**
- * What Node.js 20 lacks of the language. Commands that run no node of a cluster work with it, and so do the libraries.
- */
+/** Polyfills for Node.js 20, on which the libraries and the commands that start no cluster node can run. */
 function groupInto<Key, Item>(
   items: Iterable<Item>,
   keyOf: (item: Item, at: number) => Key,
@@ -18,20 +16,22 @@ function groupInto<Key, Item>(
 }
 
 function withResolvers<Value>(): PromiseWithResolvers<Value> {
-  const made = {} as { -readonly [Name in keyof PromiseWithResolvers<Value>]: never };
-  const promise = new Promise<Value>((resolve, reject) => Object.assign(made, { resolve, reject }));
-  return Object.assign(made, { promise });
+  const resolvers = {} as { -readonly [Name in keyof PromiseWithResolvers<Value>]: never };
+  const promise = new Promise<Value>((resolve, reject) =>
+    Object.assign(resolvers, { resolve, reject }),
+  );
+  return Object.assign(resolvers, { promise });
 }
 
-/** Adds a function as the platform would have it: not enumerable. Leaves one that is there. */
-function complete(whole: object, name: string, value: unknown): void {
-  if (!(name in whole)) {
-    Object.defineProperty(whole, name, { value, writable: true, configurable: true });
+/** Adds a function as the platform would: not enumerable. Keeps an existing one. */
+function polyfill(target: object, name: string, value: unknown): void {
+  if (!(name in target)) {
+    Object.defineProperty(target, name, { value, writable: true, configurable: true });
   }
 }
 
-complete(Promise, "withResolvers", withResolvers);
-complete(Map, "groupBy", groupInto);
-complete(Object, "groupBy", (items: Iterable<unknown>, keyOf: (item: unknown) => PropertyKey) =>
+polyfill(Promise, "withResolvers", withResolvers);
+polyfill(Map, "groupBy", groupInto);
+polyfill(Object, "groupBy", (items: Iterable<unknown>, keyOf: (item: unknown) => PropertyKey) =>
   Object.assign(Object.create(null), Object.fromEntries(groupInto(items, keyOf))),
 );

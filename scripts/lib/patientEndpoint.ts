@@ -1,31 +1,39 @@
-/** A chain's endpoint for commands. They have only one, so they wait out its rate limit where a node asks another. */
+/**
+ * An RPC endpoint for commands. They have only one, so they wait out its rate limit, whereas a node tries another
+ * endpoint.
+ */
 import { setTimeout as pause } from "node:timers/promises";
-import { type Endpoint, kindOf, rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import {
+  classifyError,
+  createRpcEndpoint,
+  type Endpoint,
+} from "../../node/src/chain/endpoints/rpc.ts";
 import { ChainError, unreachable } from "../../node/src/chain/errors.ts";
 
 const pauseMs = { first: 200, most: 2_000 } as const;
 /** Ends a call that is always refused while others get through. */
 const triesMax = 60;
 
-/** @param timeoutMs for each answer, and for a time in which the endpoint refuses every call */
+/** @param timeoutMs for each response, and for a period in which the endpoint refuses every call */
 export function patientEndpoint(url: string, timeoutMs: number): Endpoint {
-  return patient(rpcEndpoint(url, 0, timeoutMs), timeoutMs);
+  return withRateLimitRetries(createRpcEndpoint(url, 0, timeoutMs), timeoutMs);
 }
 
-/** Repeats calls that are over the limit, until no call at all has got through for `patienceMs`. */
-export function patient(rpc: Endpoint, patienceMs: number): Endpoint {
-  let answeredMs = 0;
+/** Repeats calls that are over the limit, until no call at all has got through for `retryWindowMs`. */
+export function withRateLimitRetries(rpc: Endpoint, retryWindowMs: number): Endpoint {
+  let lastSuccessMs = 0;
   const call: Endpoint["call"] = async (method, ...rest) => {
     const startMs = performance.now();
     for (let tries = 1; ; tries += 1) {
       try {
         const answer = await rpc.call(method, ...rest);
-        answeredMs = performance.now();
+        lastSuccessMs = performance.now();
         return answer;
       } catch (error) {
-        if (kindOf(error) !== "busy") throw error;
-        const refusedMs = performance.now() - Math.max(startMs, answeredMs);
-        if (refusedMs >= patienceMs || tries >= triesMax) throw overLimit(rpc, method, error);
+        if (classifyError(error) !== "busy") throw error;
+        const refusedMs = performance.now() - Math.max(startMs, lastSuccessMs);
+        if (refusedMs >= retryWindowMs || tries >= triesMax)
+          throw rateLimitError(rpc, method, error);
       }
       // Calls that were refused together must not come back together.
       const waitMs = Math.min(pauseMs.first * tries, pauseMs.most);
@@ -35,7 +43,7 @@ export function patient(rpc: Endpoint, patienceMs: number): Endpoint {
   return { name: rpc.name, call };
 }
 
-function overLimit({ name }: Endpoint, method: string, cause: unknown): ChainError {
+function rateLimitError({ name }: Endpoint, method: string, cause: unknown): ChainError {
   const words = cause instanceof ChainError ? "status 429" : (cause as Error).message;
   const remedy = "try again later, or with an endpoint that allows more calls";
   return unreachable(`${name}, ${method}: it stays over its rate limit (${words}); ${remedy}`, {

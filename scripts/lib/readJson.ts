@@ -4,14 +4,14 @@ import type { z } from "zod";
 import { parseJsonText } from "../../node/src/textFile.ts";
 import { reasonOf } from "./failure.ts";
 
-export type Reading<Value> =
+export type ParseResult<Value> =
   | { readonly ok: true; readonly value: Value }
   /** `problem`: a clause whose subject is the text. */
   | { readonly ok: false; readonly problem: string };
 
-const issuesTold = 3;
+const reportedIssuesMax = 3;
 
-export function readJson<Value>(text: string, schema: z.ZodType<Value>): Reading<Value> {
+export function readJson<Value>(text: string, schema: z.ZodType<Value>): ParseResult<Value> {
   let content: unknown;
   try {
     content = parseJsonText(text);
@@ -22,7 +22,7 @@ export function readJson<Value>(text: string, schema: z.ZodType<Value>): Reading
   if (parsed.success) return { ok: true, value: parsed.data };
   const { issues } = parsed.error;
   const problems = issues
-    .slice(0, issuesTold)
+    .slice(0, reportedIssuesMax)
     .map(({ path, message }) =>
       [...(path.length === 0 ? [] : [path.join(".")]), message].join(": "),
     );

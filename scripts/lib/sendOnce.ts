@@ -8,10 +8,10 @@ import * as Hash from "ox/Hash";
 import type { Hex } from "ox/Hex";
 import { z } from "zod";
 import {
-  answerAs,
+  classifyError,
   type Endpoint,
   hexCount,
-  kindOf,
+  parseResult,
   RpcRefusal,
 } from "../../node/src/chain/endpoints/rpc.ts";
 import { unreachable } from "../../node/src/chain/errors.ts";
@@ -36,7 +36,7 @@ export async function sendOnce(rpc: Endpoint, transaction: Hex | Unsigned): Prom
   try {
     return await rpc.call(`eth_send${isSigned ? "Raw" : ""}Transaction`, [transaction]);
   } catch (error) {
-    const kind = kindOf(error);
+    const kind = classifyError(error);
     if (isSigned && kind === "known") return Hash.keccak256(transaction);
     const isRefused = error instanceof RpcRefusal && kind === "answer";
     if (isRefused && !/nonce|replace/i.test(error.message)) throw error;
@@ -84,13 +84,13 @@ async function findUnsigned(rpc: Endpoint, sent: Unsigned): Promise<string | nul
   const keyOf = (...parts: readonly unknown[]) => parts.join().toLowerCase();
   const wanted = keyOf(from, nonce, to, data, value);
   const newest = Number(
-    answerAs(hexCount, await rpc.call("eth_blockNumber", []), "eth_blockNumber"),
+    parseResult(hexCount, await rpc.call("eth_blockNumber", []), "eth_blockNumber"),
   );
   const count = Math.min(blocksMax, newest);
   const mined = Array.from({ length: count }, (_, back) => `0x${(newest - back).toString(16)}`);
   for (const block of [...mined, "pending"]) {
     const method = "eth_getBlockByNumber";
-    const { transactions } = answerAs(blockShape, await rpc.call(method, [block, true]), method);
+    const { transactions } = parseResult(blockShape, await rpc.call(method, [block, true]), method);
     const found = transactions.find(
       (one) => keyOf(one.from, one.nonce, one.to, one.input, one.value) === wanted,
     );

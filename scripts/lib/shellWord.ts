@@ -10,7 +10,7 @@ const word = new RegExp(`(?:${part.source})+`, "gs");
 /**
  * Splits a command into words as a shell does, but expands nothing.
  *
- * @returns null if a quote is not closed, or if it has an operator such as `|`, which only a shell could carry out
+ * @returns null if a quote is not closed, or if it has an operator such as `|`, which only a shell could run
  */
 export function shellWords(command: string): readonly string[] | null {
   if (command.replace(word, "").trim() !== "") return null;

@@ -1,6 +1,6 @@
 /** Whether a process has stopped after SIGSTOP. On a busy machine, this may take seconds after the signal. */
 import { readdirSync, readFileSync } from "node:fs";
-import { becomes } from "./wait.ts";
+import { pollUntil } from "./wait.ts";
 
 const stopTimeoutMs = 5_000;
 
@@ -29,8 +29,11 @@ function hasStopped(statFile: string): boolean {
   }
 }
 
-/** Resolves once the process has stopped, if the system tells. @throws Error if it runs on for 5 s */
-export async function stopped(pid: number): Promise<void> {
-  if (await becomes(() => isStopped(pid) !== false, stopTimeoutMs)) return;
+/**
+ * Resolves once the process has stopped, if the system reports that.
+ * @throws Error if it keeps running for 5 s
+ */
+export async function waitUntilStopped(pid: number): Promise<void> {
+  if (await pollUntil(() => isStopped(pid) !== false, stopTimeoutMs)) return;
   throw new Error(`process ${pid} still runs, ${stopTimeoutMs} ms after SIGSTOP`);
 }

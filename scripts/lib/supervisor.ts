@@ -1,9 +1,6 @@
-/**
- * Starts named services, knows their processes, reports those that end by themselves, and ends them
- * all.
- */
+/** Starts named services, tracks their processes, reports unexpected exits, and stops them all. */
 import { setTimeout as delay } from "node:timers/promises";
-import { type Child, type Command, describeEnding, type Ending, run } from "./child.ts";
+import { type Child, type Command, describeExit, type ExitStatus, run } from "./child.ts";
 import { StartError } from "./failure.ts";
 import type { ProcessIdentity } from "./identity.ts";
 import { lastLines } from "./logLines.ts";
@@ -14,20 +11,20 @@ export type Service = {
   /** The exit code by which the process asks for a restart; `null`: it never does. */
   readonly restartCode: number | null;
   /** The command that starts it again while the others run, if there is one. */
-  readonly revival?: string;
+  readonly restartCommand?: string;
 };
 
-/** A process with its service's name, so that others than its parent can identify it. */
+/** A process with its service's name, so that processes other than its parent can identify it. */
 export type RecordedProcess = ProcessIdentity & { readonly name: string };
 
 export type Supervisor = {
   /** @throws StartError if the program cannot be run or the service runs already */
   start(service: Service): Promise<void>;
   signal(name: string, signal: NodeJS.Signals): void;
-  /** From now on, unexpected ends are reported. Before, `requireRunning` has to be used. */
-  announceEndings(): void;
+  /** From now on, unexpected exits are reported. Until then, use `requireRunning`. */
+  reportExits(): void;
   /** From now on, this service is neither reported nor restarted when it ends. */
-  expectEnd(name: string): void;
+  expectExit(name: string): void;
   /** From now on, nothing is started or restarted. */
   close(): void;
   /** Ends services within `graceMs`: SIGTERM first, SIGKILL at the end of that time. */
@@ -59,7 +56,7 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
 
   async function start(service: Service): Promise<void> {
     if (closed) throw new StartError(`${service.name} is not started: the cluster is stopping`);
-    if (running(service.name) !== null) throw new StartError(`${service.name} runs already`);
+    if (findRunning(service.name) !== null) throw new StartError(`${service.name} runs already`);
     const entry: Entry = { service, child: await run(service.command), expected: closed };
     if (closed) entry.child.signal("SIGKILL");
     entries.set(service.name, entry);
@@ -67,7 +64,7 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
     void entry.child.ended.then((ending) => onEnd(entry, ending));
   }
 
-  async function onEnd(entry: Entry, ending: Ending): Promise<void> {
+  async function onEnd(entry: Entry, ending: ExitStatus): Promise<void> {
     events.changed();
     if (entry.expected) return;
     const { name, restartCode } = entry.service;
@@ -77,39 +74,39 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
       return;
     }
     if (!announcing) return;
-    events.report(obituary(entry.service, ending, true));
+    events.report(describeUnexpectedExit(entry.service, ending, true));
   }
 
-  function running(name: string): Entry | null {
+  function findRunning(name: string): Entry | null {
     const entry = entries.get(name);
     return entry === undefined || entry.child.ending() !== null ? null : entry;
   }
 
   async function stop(names: readonly string[], graceMs: number): Promise<void> {
-    const live = names.map(running).filter((entry) => entry !== null);
+    const live = names.map(findRunning).filter((entry) => entry !== null);
     for (const entry of live) {
       entry.expected = true;
       entry.child.signal("SIGTERM");
       entry.child.signal("SIGCONT");
     }
-    await endWithin(live, graceMs);
+    await killAfterGrace(live, graceMs);
   }
 
   return {
     start,
     stop,
-    announceEndings() {
+    reportExits() {
       announcing = true;
     },
-    expectEnd(name) {
-      const entry = running(name);
+    expectExit(name) {
+      const entry = findRunning(name);
       if (entry !== null) entry.expected = true;
     },
     close() {
       closed = true;
     },
     signal(name, signal) {
-      const entry = running(name);
+      const entry = findRunning(name);
       if (entry === null) throw new StartError(`${name} does not run`);
       if (signal === "SIGKILL" || signal === "SIGTERM") entry.expected = true;
       entry.child.signal(signal);
@@ -117,13 +114,14 @@ export function createSupervisor(events: SupervisorEvents): Supervisor {
     async ended(name) {
       await entries.get(name)?.child.ended;
     },
-    isRunning: (name) => running(name) !== null,
+    isRunning: (name) => findRunning(name) !== null,
     requireRunning(name) {
       const { child, service } = entries.get(name) ?? {};
       const ending = child?.ending();
-      if (service && ending) throw new StartError(obituary(service, ending, announcing));
+      if (service && ending)
+        throw new StartError(describeUnexpectedExit(service, ending, announcing));
     },
-    processes: () => [...entries.values()].filter(isLive).map(recordOf),
+    processes: () => [...entries.values()].filter(isLive).map(toRecord),
   };
 }
 
@@ -131,11 +129,14 @@ function isLive({ child }: Entry): boolean {
   return child.ending() === null;
 }
 
-function recordOf({ service, child }: Entry): RecordedProcess {
+function toRecord({ service, child }: Entry): RecordedProcess {
   return { name: service.name, ...child.identity };
 }
 
-/** A boot that is replaced again and again has a second copy somewhere. This ends the fight. */
+/**
+ * A boot that is replaced repeatedly has a second copy somewhere. The limit stops the two from replacing each other
+ * forever.
+ */
 function restartLimit(): (name: string) => boolean {
   const restarts = new Map<string, readonly number[]>();
   return (name) => {
@@ -146,7 +147,7 @@ function restartLimit(): (name: string) => boolean {
   };
 }
 
-async function endWithin(live: readonly Entry[], graceMs: number): Promise<void> {
+async function killAfterGrace(live: readonly Entry[], graceMs: number): Promise<void> {
   const allEnded = Promise.all(live.map(({ child }) => child.ended));
   const abort = new AbortController();
   const graceOver = delay(graceMs, undefined, { signal: abort.signal }).catch(() => undefined);
@@ -157,11 +158,15 @@ async function endWithin(live: readonly Entry[], graceMs: number): Promise<void>
 }
 
 /** @param othersRun if not, the cluster does not come up, and nobody restarts the service */
-function obituary({ name, command, revival }: Service, ending: Ending, othersRun: boolean): string {
+function describeUnexpectedExit(
+  { name, command, restartCommand: revival }: Service,
+  ending: ExitStatus,
+  othersRun: boolean,
+): string {
   const { logFile } = command;
-  const again = othersRun ? `${revival} starts it again` : "once that is mended, start again";
+  const again = othersRun ? `${revival} starts it again` : "fix that, and start again";
   const remedy = revival === undefined ? "" : `; ${again}`;
-  const how = `${name} ${describeEnding(ending)}${remedy}`;
+  const how = `${name} ${describeExit(ending)}${remedy}`;
   // The log of a process that was killed from outside does not say why.
   const lines = ending.signal === null ? lastLines(logFile) : [];
   return [`${how}; its log is ${logFile}`, ...lines.map((line) => `  ${line}`)].join("\n");

@@ -8,35 +8,35 @@ import { printableLines } from "../../node/src/runtime/lib/printable.ts";
 // fault would stay half done, a starter would leave its processes behind.
 for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
 
-let isForPrograms = false;
+let isStdoutReserved = false;
 
-/** @param forPrograms whether the standard output is reserved for one document, by `answer` */
-export function keepOutput(forPrograms: boolean): void {
-  isForPrograms = forPrograms;
+/** @param forPrograms whether standard output is reserved for one document, by `printJson` */
+export function reserveStdout(forPrograms: boolean): void {
+  isStdoutReserved = forPrograms;
 }
 
 /** The stream on which people read a command's output. */
-export function screen(): NodeJS.WriteStream {
-  return isForPrograms ? process.stderr : process.stdout;
+export function humanStream(): NodeJS.WriteStream {
+  return isStdoutReserved ? process.stderr : process.stdout;
 }
 
 /** @param text without the end of its last line */
-export function say(text: string): void {
-  screen().write(`${printableLines(text)}\n`);
+export function printLine(text: string): void {
+  humanStream().write(`${printableLines(text)}\n`);
 }
 
-/** Tells what a command waits for, but only on a terminal. */
-export function mention(text: string): void {
-  if (!isForPrograms && process.stdout.isTTY) say(text);
+/** Prints what a command is waiting for, but only on a terminal. */
+export function printProgress(text: string): void {
+  if (!isStdoutReserved && process.stdout.isTTY) printLine(text);
 }
 
-/** Prints a JSON document for a program. Integers too large for its numbers become texts. */
-export function answer(document: object): void {
+/** Prints a JSON document. Big integers become strings. */
+export function printJson(document: object): void {
   const plain = (_: string, value: unknown) => (typeof value === "bigint" ? `${value}` : value);
   process.stdout.write(`${printableLines(JSON.stringify(document, plain, 2))}\n`);
 }
 
-/** Prints errors, and progress that is never a part of the answer. */
+/** Prints errors, and progress that is never part of the result. */
 export function complain(text: string): void {
   process.stderr.write(`${printableLines(text)}\n`);
 }

@@ -1,12 +1,12 @@
 /**
  * viem's actions, for commands that talk to a chain from outside a node.
  *
- * Requests go through an `Endpoint`, which limits answers and keeps API keys out of messages, and its errors come back
+ * Requests go through an `Endpoint`, which limits responses and keeps API keys out of messages, and its errors come back
  * unchanged. viem is loaded at the first action, as that takes longer than the start of most commands.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Hash, PublicActions, TransactionReceipt, WalletActions } from "viem";
-import { type Endpoint, kindOf, RpcRefusal } from "../../node/src/chain/endpoints/rpc.ts";
+import { classifyError, type Endpoint, RpcRefusal } from "../../node/src/chain/endpoints/rpc.ts";
 import { ChainError, unreachable } from "../../node/src/chain/errors.ts";
 
 export type Actions = Pick<PublicActions & WalletActions, (typeof actionNames)[number]>;
@@ -29,13 +29,16 @@ const actionNames = [
   "signTypedData",
 ] as const;
 
-/** Each action throws RpcRefusal, or ChainError if there is no answer that can be read. */
+/** Each action throws RpcRefusal, or ChainError if there is no readable response. */
 export function viemAt(rpc: Endpoint): Actions {
-  const actions = actionNames.map((name) => [name, (given: never) => run(rpc, name, given)]);
+  const actions = actionNames.map((name) => [
+    name,
+    (parameters: never) => run(rpc, name, parameters),
+  ]);
   return Object.fromEntries(actions) as Actions;
 }
 
-async function run(rpc: Endpoint, name: keyof Actions, given: never): Promise<unknown> {
+async function run(rpc: Endpoint, name: keyof Actions, parameters: never): Promise<unknown> {
   const viem = await import("viem");
   let method: string | null = null;
   const request = (args: { readonly method: string; readonly params?: readonly unknown[] }) => {
@@ -50,9 +53,9 @@ async function run(rpc: Endpoint, name: keyof Actions, given: never): Promise<un
   // With `ccipRead`, a contract or an endpoint could have this machine fetch any URL.
   const client = viem.createClient({ transport, ccipRead: false });
   const actions: Actions = { ...viem.publicActions(client), ...viem.walletActions(client) };
-  const action: (given: never) => Promise<unknown> = actions[name];
-  return await action(given).catch((error: Error) => {
-    const causes = causesOf(error);
+  const action: (parameters: never) => Promise<unknown> = actions[name];
+  return await action(parameters).catch((error: Error) => {
+    const causes = listCauses(error);
     const own = causes.find((cause) => cause instanceof RpcRefusal || cause instanceof ChainError);
     if (own !== undefined) throw own;
     if (method !== null && name !== "sendTransaction") {
@@ -65,8 +68,8 @@ async function run(rpc: Endpoint, name: keyof Actions, given: never): Promise<un
 }
 
 /** The error, its cause, and so on. */
-function causesOf(error: unknown): readonly Error[] {
-  return error instanceof Error ? [error, ...causesOf(error.cause)] : [];
+function listCauses(error: unknown): readonly Error[] {
+  return error instanceof Error ? [error, ...listCauses(error.cause)] : [];
 }
 
 /**
@@ -74,10 +77,10 @@ function causesOf(error: unknown): readonly Error[] {
  * that is over its limit or out of order says nothing about that.
  */
 export function lacksFunction(error: unknown): boolean {
-  return causesOf(error).some(
+  return listCauses(error).some(
     (cause) =>
       cause.name === "AbiDecodingZeroDataError" ||
-      (cause instanceof RpcRefusal && kindOf(cause) === "answer"),
+      (cause instanceof RpcRefusal && classifyError(cause) === "answer"),
   );
 }
 
@@ -95,7 +98,7 @@ const pollMs = { first: 50, most: 2_000 } as const;
  *
  * @returns null if there is none in time
  */
-export async function receiptOf(
+export async function waitForReceipt(
   rpc: Endpoint,
   hash: Hash,
   timeoutMs: number,

@@ -1,24 +1,24 @@
-/** Waits for another process by asking it repeatedly, up to a limit. */
+/** Polls a condition on another process, up to a timeout. */
 import { setTimeout as delay } from "node:timers/promises";
 
-const askAgainMs = 25;
-/** Minimum pause, as a share of the time so far: asking slows down what is waited for. */
+const pollIntervalMs = 25;
+/** Minimum pause, as a share of the time so far: polling slows down the other process. */
 const lateShareMax = 0.01;
 
 /**
- * Asks until the answer is `true`.
+ * Polls until the condition is true.
  *
- * @returns whether it became so within `timeoutMs`
+ * @returns whether it became true within `timeoutMs`
  */
-export async function becomes(
-  question: () => boolean | Promise<boolean>,
+export async function pollUntil(
+  condition: () => boolean | Promise<boolean>,
   timeoutMs: number,
 ): Promise<boolean> {
-  const beganMs = performance.now();
-  while (!(await question())) {
-    const passedMs = performance.now() - beganMs;
-    if (passedMs > timeoutMs) return false;
-    await delay(Math.max(askAgainMs, passedMs * lateShareMax));
+  const startedMs = performance.now();
+  while (!(await condition())) {
+    const elapsedMs = performance.now() - startedMs;
+    if (elapsedMs > timeoutMs) return false;
+    await delay(Math.max(pollIntervalMs, elapsedMs * lateShareMax));
   }
   return true;
 }

@@ -30,15 +30,15 @@ export function agentsService(programs: Programs, layout: Layout, agents: Agents
 }
 
 /** Whether every instance listens, and the PCCS if there is one. */
-export async function agentsListen(agents: Omit<Agents, "service">): Promise<boolean> {
+export async function areAgentsListening(agents: Omit<Agents, "service">): Promise<boolean> {
   const { socketDir, nodes, pccsPort } = agents;
-  const wanted: NetConnectOpts[] = nodes.map((name) => ({ path: guestSocket(socketDir, name) }));
-  if (pccsPort !== null) wanted.push({ host, port: pccsPort });
-  const listening = await Promise.all(wanted.map(accepts));
+  const addresses: NetConnectOpts[] = nodes.map((name) => ({ path: guestSocket(socketDir, name) }));
+  if (pccsPort !== null) addresses.push({ host, port: pccsPort });
+  const listening = await Promise.all(addresses.map(acceptsConnections));
   return listening.every((listens) => listens);
 }
 
-function accepts(where: NetConnectOpts): Promise<boolean> {
+function acceptsConnections(where: NetConnectOpts): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(where);
     socket.once("connect", () => {

@@ -1,5 +1,5 @@
 /** The local chain: anvil, with its state on disk. */
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { Service } from "../lib/supervisor.ts";
 import type { Layout } from "../target/layout.ts";
 import { chainPortOf, host } from "../target/ports.ts";
@@ -13,7 +13,7 @@ export type ChainOptions = {
 
 /** A killed anvil continues from a state that is at most this old. */
 const stateIntervalSeconds = 1;
-const answerTimeoutMs = 1_000;
+const responseTimeoutMs = 1_000;
 /** More than any node asks for. Without a limit, anvil writes old states to the home folder. */
 const keptStates = 256;
 
@@ -32,9 +32,9 @@ export function chainService(programs: Programs, layout: Layout, options: ChainO
 }
 
 /** Whether the chain answers. */
-export async function chainAnswers(rpcUrl: string): Promise<boolean> {
+export async function isChainReachable(rpcUrl: string): Promise<boolean> {
   try {
-    await rpcEndpoint(rpcUrl, 0, answerTimeoutMs).call("eth_chainId", []);
+    await createRpcEndpoint(rpcUrl, 0, responseTimeoutMs).call("eth_chainId", []);
     return true;
   } catch {
     return false;

@@ -1,7 +1,7 @@
 import type { RecordedProcess } from "../lib/supervisor.ts";
 import type { Layout } from "../target/layout.ts";
 import type { ClusterRecord } from "../target/record.ts";
-import type { FaultRequest, Note } from "./control/words.ts";
+import type { FaultRequest, NodeFaultLabel } from "./control/words.ts";
 import type { ChangeOptions, LeaveOptions } from "./members/changes.ts";
 
 export type Faults = {
@@ -9,8 +9,8 @@ export type Faults = {
    * @returns what was done, for people
    * @throws ChangeError
    */
-  carryOut(request: FaultRequest): Promise<string>;
-  notes(): readonly Note[];
+  execute(request: FaultRequest): Promise<string>;
+  notes(): readonly NodeFaultLabel[];
 };
 
 /** Positions count from 0: node1 is at 0. No position is ever given to another node. */

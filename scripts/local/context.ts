@@ -5,7 +5,7 @@ import { StorageError } from "../../node/src/storage/faults.ts";
 import { lockDirectory } from "../../node/src/storage/lock.ts";
 import type { Command } from "../lib/child.ts";
 import { reasonOf, StartError } from "../lib/failure.ts";
-import { identityOf } from "../lib/identity.ts";
+import { identifyProcess } from "../lib/identity.ts";
 import { createSupervisor, type Supervisor } from "../lib/supervisor.ts";
 import {
   createDirectories,
@@ -13,12 +13,12 @@ import {
   layoutOf,
   makeSocketDir,
   removeData,
-  removeFarSockets,
+  removeTemporarySockets,
 } from "../target/layout.ts";
 import { portsInUse, portsOf, requireFree } from "../target/ports.ts";
-import { type ClusterRecord, numbersIn, readRecord, writeRecord } from "../target/record.ts";
+import { type ClusterRecord, nodeNumbers, readRecord, writeRecord } from "../target/record.ts";
 import { repairChainState } from "./chain/chainState.ts";
-import type { Levers } from "./control/injectors.ts";
+import type { FaultInjection } from "./control/injectors.ts";
 import { planCluster, requireStopped, type Wishes } from "./plan.ts";
 import { findPrograms, type Programs } from "./programs.ts";
 
@@ -30,8 +30,8 @@ export type ClusterOptions = Wishes & {
   readonly nodeEnvironment?: Readonly<Record<string, string>>;
   /** Changes how a node's process is started: proxies in its path, a preload. */
   readonly adaptNode?: AdaptNode;
-  /** Faults that can be caused by hand, if `adaptNode` has put the means into the nodes' path. */
-  readonly levers?: Levers | undefined;
+  /** Enables fault injection. `adaptNode` must then route the nodes through its proxies. */
+  readonly levers?: FaultInjection | undefined;
   /** Path of an anvil to use instead of the one from npm. */
   readonly anvil?: string | undefined;
   /** Gets lines for people: progress, and processes that ended by themselves. */
@@ -46,12 +46,12 @@ export type Context = {
   readonly programs: Programs;
   readonly nodeEnvironment: Readonly<Record<string, string>>;
   readonly adaptNode: AdaptNode;
-  /** `null`: nothing is in the nodes' path. */
-  readonly levers: Levers | null;
+  /** `null` if fault injection is disabled. */
+  readonly levers: FaultInjection | null;
   readonly supervisor: Supervisor;
   readonly report: (line: string) => void;
   record(): ClusterRecord;
-  /** Merges the change into the record and writes it. Writes are carried out in order. */
+  /** Merges the change into the record and writes it. Writes happen in order. */
   update(change: Partial<ClusterRecord>): Promise<void>;
   /** Frees the data directory for the next start. */
   release(): void;
@@ -66,11 +66,11 @@ export type Context = {
 export async function prepare(options: ClusterOptions): Promise<Context> {
   const layout = layoutOf(options.dataDir);
   const programs = await findPrograms(options.anvil);
-  requireStopped(heldIn(layout, options), layout);
+  requireStopped(readExistingRecord(layout, options), layout);
   const [made] = await makeFolder(layout.dataDir);
-  const release = claim(layout);
+  const release = lockDataDir(layout);
   try {
-    return { ...(await furnish(options, layout)), programs, release };
+    return { ...(await createContext(options, layout)), programs, release };
   } catch (error) {
     if (made !== undefined) await rm(made, { recursive: true });
     release();
@@ -82,7 +82,7 @@ export async function prepare(options: ClusterOptions): Promise<Context> {
  * The record tells which processes run. But two starts at the same moment would both find none, and
  * take each other's check of the ports for another program.
  */
-function claim(layout: Layout): () => void {
+function lockDataDir(layout: Layout): () => void {
   try {
     return lockDirectory(layout.dataDir).release;
   } catch (error) {
@@ -91,30 +91,30 @@ function claim(layout: Layout): () => void {
   }
 }
 
-async function furnish(
+async function createContext(
   options: ClusterOptions,
   layout: Layout,
 ): Promise<Omit<Context, "programs" | "release">> {
   const { fresh = false, report = () => undefined, nodeEnvironment = {} } = options;
   const { adaptNode = (_, command) => command, levers = null } = options;
-  const held = heldIn(layout, options);
-  requireStopped(held, layout);
-  // A user who starts over wants other data, and finds the cluster at the same ports.
-  const { basePort = fresh ? held?.basePort : undefined } = options;
-  const plan = planCluster({ ...options, basePort }, fresh ? null : held, layout);
-  const ports = portsOf(plan.basePort, numbersIn(plan));
+  const existing = readExistingRecord(layout, options);
+  requireStopped(existing, layout);
+  // A fresh start discards the data, but keeps the ports.
+  const { basePort = fresh ? existing?.basePort : undefined } = options;
+  const plan = planCluster({ ...options, basePort }, fresh ? null : existing, layout);
+  const ports = portsOf(plan.basePort, nodeNumbers(plan));
   await requireFree(portsInUse(ports), "stop what listens there, or choose another --base-port");
   if (fresh) removeData(layout);
 
   // A start that was killed has left its sockets.
-  if (held !== null) removeFarSockets(held.socketDir);
+  if (existing !== null) removeTemporarySockets(existing.socketDir);
   await createDirectories(layout);
   const repaired = repairChainState(layout.chainState);
   if (repaired !== null) report(`chain: ${repaired}`);
   const socketDir = await makeSocketDir(layout);
-  const self = identityOf(process.pid);
+  const self = identifyProcess(process.pid);
   const supervisedBy = self === null ? null : { name: "starter", ...self };
-  const { record, update } = await keepRecord(layout, {
+  const { record, update } = await createRecordWriter(layout, {
     ...plan,
     socketDir,
     supervisor: supervisedBy,
@@ -130,7 +130,7 @@ async function furnish(
   return { layout, supervisor, record, update, nodeEnvironment, adaptNode, levers, report };
 }
 
-async function keepRecord(
+async function createRecordWriter(
   layout: Layout,
   first: ClusterRecord,
 ): Promise<Pick<Context, "record" | "update">> {
@@ -149,7 +149,10 @@ async function keepRecord(
 }
 
 /** `--fresh` discards the record, even a damaged one, but not processes that it says still run. */
-function heldIn({ record }: Layout, { fresh = false }: ClusterOptions): ClusterRecord | null {
+function readExistingRecord(
+  { record }: Layout,
+  { fresh = false }: ClusterOptions,
+): ClusterRecord | null {
   try {
     return readRecord(record);
   } catch (error) {

@@ -1,51 +1,59 @@
 /** A running cluster, as a starter, a test or a benchmark controls it. */
 
-import { nodeName, nodeUrl, rpcUrlOf } from "../target/addresses.ts";
-import { numbersIn } from "../target/record.ts";
-import { chainAnswers, chainService } from "./chain.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../target/addresses.ts";
+import { nodeNumbers } from "../target/record.ts";
+import { chainService, isChainReachable } from "./chain.ts";
 import type { Cluster, ClusterNode } from "./clusterType.ts";
 import type { Context } from "./context.ts";
 import { createFaults } from "./control/faults.ts";
-import { agentServiceOf } from "./members/change.ts";
+import { agentServiceName } from "./members/change.ts";
 import type { Changes } from "./members/changes.ts";
-import { agentsName, startAgents, startNode, untilAnswers, waitUntilServing } from "./nodes.ts";
+import {
+  agentsName,
+  startAgents,
+  startNode,
+  waitUntilReachable,
+  waitUntilServing,
+} from "./nodes.ts";
 
 const chainGraceMs = 1_000;
 
-export function handleOf(
+export function createClusterHandle(
   context: Context,
   deployment: Cluster["deployment"],
   changes: Changes,
   stop: () => Promise<void>,
 ): Cluster {
   const { supervisor, layout, record } = context;
-  const positions = () => numbersIn(record()).map(positionOf);
+  const positions = () => nodeNumbers(record()).map(toPosition);
   const cluster: Omit<Cluster, "faults"> = {
     layout,
     get nodes() {
-      return Array.from({ length: record().lastNumber }, (_, at) => nodeOf(context, numberOf(at)));
+      return Array.from({ length: record().lastNumber }, (_, at) =>
+        toClusterNode(context, toNumber(at)),
+      );
     },
-    rpcUrl: rpcUrlOf(record().basePort),
+    rpcUrl: localRpcUrl(record().basePort),
     deployment,
     positions,
     async kill(position, signal) {
-      const name = nodeName(numberOf(position));
+      const name = nodeName(toNumber(position));
       supervisor.signal(name, signal);
       if (signal === "SIGKILL" || signal === "SIGTERM") await supervisor.ended(name);
     },
-    restart: (position) => startNode(context, numberOf(position)),
+    restart: (position) => startNode(context, toNumber(position)),
     waitUntilServing: (timeoutMs, awaited = positions()) =>
-      waitUntilServing(context, awaited.map(numberOf), timeoutMs),
-    join: async (options = {}) => positionOf(await changes.join(options)),
-    leave: (position, options = {}) => changes.leave(numberOf(position), options),
+      waitUntilServing(context, awaited.map(toNumber), timeoutMs),
+    join: async (options = {}) => toPosition(await changes.join(options)),
+    leave: (position, options = {}) => changes.leave(toNumber(position), options),
     async signalAgents(signal) {
       supervisor.signal(agentsName, signal);
       if (signal === "SIGKILL") await supervisor.ended(agentsName);
     },
     startAgents() {
       // A node that joined later has a process of its own for its guest agent.
-      const lacking = (number: number) => !supervisor.isRunning(agentServiceOf(number));
-      return startAgents(context, agentsName, numbersIn(record()).filter(lacking));
+      const needsAgent = (number: number) => !supervisor.isRunning(agentServiceName(number));
+      return startAgents(context, agentsName, nodeNumbers(record()).filter(needsAgent));
     },
     stopChain: () => supervisor.stop(["chain"], chainGraceMs),
     startChain: () => startChain(context),
@@ -57,21 +65,21 @@ export function handleOf(
 
 export async function startChain(context: Context): Promise<void> {
   const { basePort, blockTimeSeconds } = context.record();
-  const rpcUrl = rpcUrlOf(basePort);
+  const rpcUrl = localRpcUrl(basePort);
   const options = { basePort, blockTimeSeconds };
   await context.supervisor.start(chainService(context.programs, context.layout, options));
-  await untilAnswers(context, "chain", () => chainAnswers(rpcUrl));
+  await waitUntilReachable(context, "chain", () => isChainReachable(rpcUrl));
 }
 
-function positionOf(number: number): number {
+function toPosition(number: number): number {
   return number - 1;
 }
 
-function numberOf(position: number): number {
+function toNumber(position: number): number {
   return position + 1;
 }
 
-function nodeOf({ layout, supervisor, record }: Context, number: number): ClusterNode {
+function toClusterNode({ layout, supervisor, record }: Context, number: number): ClusterNode {
   const name = nodeName(number);
   return {
     name,

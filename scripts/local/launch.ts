@@ -6,15 +6,15 @@
  */
 
 import { reasonOf, StartError } from "../lib/failure.ts";
-import { nodeName, nodeUrl, rpcUrlOf } from "../target/addresses.ts";
-import { controlSocket, removeFarSockets } from "../target/layout.ts";
-import { numbersIn } from "../target/record.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../target/addresses.ts";
+import { controlSocket, removeTemporarySockets } from "../target/layout.ts";
+import { nodeNumbers } from "../target/record.ts";
 import { keepChainStateCopied } from "./chain/chainState.ts";
 import type { Cluster } from "./clusterType.ts";
 import { type ClusterOptions, type Context, prepare } from "./context.ts";
 import { openControl } from "./control/server.ts";
-import { handleOf, startChain } from "./handle.ts";
-import { agentsName, blocksMs, startAgents, startNode, waitUntilServing } from "./nodes.ts";
+import { createClusterHandle, startChain } from "./handle.ts";
+import { agentsName, blockDelayMs, startAgents, startNode, waitUntilServing } from "./nodes.ts";
 import { type NodeAtStart, provision } from "./provision.ts";
 
 const serveTimeoutMs = 60_000;
@@ -22,12 +22,12 @@ const serveTimeoutMs = 60_000;
 const serveTimeoutMsPerNode = 6_000;
 /** Time for nodes to hand over and flush. With the rest, everything is gone within 5 s. */
 const nodeGraceMs = 3_500;
-const foundationGraceMs = 1_000;
+const infrastructureGraceMs = 1_000;
 
 /**
  * Resolves once every node serves. If it rejects, nothing is left running.
  *
- * @param signal cancels a start under way
+ * @param signal cancels a start in progress
  * @throws StartError
  */
 export async function startCluster(
@@ -36,16 +36,16 @@ export async function startCluster(
 ): Promise<Cluster> {
   const context = await prepare(options);
   const stopCopying = keepChainStateCopied(context.layout.chainState);
-  const closing: Closing[] = [stopCopying];
+  const cleanups: Cleanup[] = [stopCopying];
   const stop = once(async () => {
-    for (const close of closing.toReversed()) await close();
+    for (const close of cleanups.toReversed()) await close();
     await stopAll(context);
   });
   const abandoned = new Promise<never>((_, reject) => {
-    signal.addEventListener("abort", () => reject(new StartError("the start was given up")));
+    signal.addEventListener("abort", () => reject(new StartError("the start was cancelled")));
   });
   try {
-    return await Promise.race([startAll(context, closing, stop), abandoned]);
+    return await Promise.race([startAll(context, cleanups, stop), abandoned]);
   } catch (error) {
     await stop();
     throw error instanceof StartError ? error : new StartError(reasonOf(error), { cause: error });
@@ -53,15 +53,15 @@ export async function startCluster(
 }
 
 /** Called before the processes are ended. */
-type Closing = () => void | Promise<void>;
+type Cleanup = () => void | Promise<void>;
 
 async function startAll(
   context: Context,
-  closing: Closing[],
+  cleanups: Cleanup[],
   stop: () => Promise<void>,
 ): Promise<Cluster> {
   const { report, record } = context;
-  const all = numbersIn(record());
+  const all = nodeNumbers(record());
   report(`console    ${nodeUrl(record(), all[0] ?? 1)}, as soon as its node runs`);
   const [{ setUp }, { createChanges }] = await Promise.all([
     // These take as long to load as the others take to start.
@@ -70,24 +70,24 @@ async function startAll(
     startChain(context),
     startAgents(context, agentsName, all),
   ]);
-  report(`chain      anvil answers at ${rpcUrlOf(record().basePort)}`);
+  report(`chain      anvil answers at ${localRpcUrl(record().basePort)}`);
   report(`simulator  ${count(all.length, "guest agent")} below ${record().socketDir}`);
 
   const { deployment, nodes } = await provision(context, setUp);
   const awaited = nodes.filter(mustServe);
   await Promise.all(nodes.map(({ number }) => startNode(context, number)));
   report(`nodes      ${count(nodes.length, "process", "processes")} started, not serving yet`);
-  warnOfRevoked(context, nodes);
+  warnAboutRevoked(context, nodes);
 
-  const timeoutMs = serveTimeoutMs + serveTimeoutMsPerNode * nodes.length + blocksMs(context);
-  await waitUntilServing(context, numbersIn({ nodes: awaited }), timeoutMs);
-  context.supervisor.announceEndings();
+  const timeoutMs = serveTimeoutMs + serveTimeoutMsPerNode * nodes.length + blockDelayMs(context);
+  await waitUntilServing(context, nodeNumbers({ nodes: awaited }), timeoutMs);
+  context.supervisor.reportExits();
 
   const changes = createChanges(context);
-  const cluster = handleOf(context, deployment, changes, stop);
+  const cluster = createClusterHandle(context, deployment, changes, stop);
   const { faults } = cluster;
   const control = await openControl(controlSocket(record().socketDir), { changes, faults });
-  closing.push(control.close, changes.close);
+  cleanups.push(control.close, changes.close);
   changes.resume();
   return cluster;
 }
@@ -97,10 +97,10 @@ function mustServe({ leaving, before }: NodeAtStart): boolean {
   return !leaving && before !== "revoked";
 }
 
-function warnOfRevoked({ report }: Context, nodes: readonly NodeAtStart[]): void {
+function warnAboutRevoked({ report }: Context, nodes: readonly NodeAtStart[]): void {
   for (const { number } of nodes.filter(({ before }) => before === "revoked")) {
     const name = nodeName(number);
-    const remedy = `\`npx dstack-cluster leave ${number} --forget\` strikes it off`;
+    const remedy = `\`npx dstack-cluster leave ${number} --forget\` removes it`;
     report(`${name.padEnd(10)} revoked by the owner, and not waited for; ${remedy}`);
   }
 }
@@ -114,8 +114,8 @@ async function stopAll(context: Context): Promise<void> {
     names.filter((name) => /^node\d+$/.test(name)),
     nodeGraceMs,
   );
-  await supervisor.stop(names, foundationGraceMs);
-  removeFarSockets(record().socketDir);
+  await supervisor.stop(names, infrastructureGraceMs);
+  removeTemporarySockets(record().socketDir);
   await update({ supervisor: null, processes: [] });
   release();
 }

@@ -4,13 +4,13 @@ import { compileCacheEnvironment } from "../lib/compileCache.ts";
 import { reasonOf } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
 import type { Service } from "../lib/supervisor.ts";
-import { nodeName, nodeUrl, rpcUrlOf, type ServedBy } from "../target/addresses.ts";
+import { localRpcUrl, nodeName, nodeUrl, type UrlSettings } from "../target/addresses.ts";
 import { attestationRoot, guestSocket, type Layout } from "../target/layout.ts";
 import { host, nodePortsOf, pccsPortOf } from "../target/ports.ts";
 import { get } from "../target/request.ts";
 import type { Programs } from "./programs.ts";
 
-export type NodeOptions = ServedBy & {
+export type NodeOptions = UrlSettings & {
   readonly number: number;
   readonly socketDir: string;
   readonly contract: string;
@@ -47,7 +47,7 @@ export function nodeService(programs: Programs, layout: Layout, options: NodeOpt
     // Requests to a local chain are free, so nodes poll it more often.
     CHAIN_POLL_MS: "500",
     ...options.environment,
-    RPC_URLS: rpcUrlOf(basePort),
+    RPC_URLS: localRpcUrl(basePort),
     CONTRACT_ADDRESS: options.contract,
     DSTACK_SIMULATOR_ENDPOINT: guestSocket(options.socketDir, name),
     ENDPOINT: nodeUrl(options, number),
@@ -68,7 +68,7 @@ export function nodeService(programs: Programs, layout: Layout, options: NodeOpt
       logFile: layout.log(name),
     },
     restartCode: replacedExitCode,
-    revival: `\`npx dstack-cluster fault restart ${number}\``,
+    restartCommand: `\`npx dstack-cluster fault restart ${number}\``,
   };
 }
 

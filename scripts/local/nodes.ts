@@ -2,20 +2,20 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { StartError } from "../lib/failure.ts";
-import { becomes } from "../lib/wait.ts";
+import { pollUntil } from "../lib/wait.ts";
 import { nodeName, nodeUrl } from "../target/addresses.ts";
 import { pccsPortOf } from "../target/ports.ts";
-import { agentsListen, agentsService } from "./agents.ts";
+import { agentsService, areAgentsListening } from "./agents.ts";
 import type { Context } from "./context.ts";
 import { nodeService, serves, whyNotServing } from "./node.ts";
 
 /** The process that serves the guest agents of the first nodes. */
 export const agentsName = "simulator";
 /** On a machine of its own, this takes seconds. The end of a process is noticed at once. */
-export const answerTimeoutMs = 60_000;
+export const startTimeoutMs = 60_000;
 /** Set-up transactions, registrations and votes may each wait for a block or two. */
 const blocksMax = 8;
-const tellEveryMs = 3_000;
+const reportIntervalMs = 3_000;
 
 /** @throws StartError if the contract is not deployed or the node runs already */
 export async function startNode(context: Context, number: number): Promise<void> {
@@ -46,22 +46,22 @@ export async function startAgents(
   const pccsPort = service === agentsName ? pccsPortOf(basePort) : null;
   const agents = { service, socketDir, nodes, pccsPort };
   await supervisor.start(agentsService(programs, layout, agents));
-  await untilAnswers(context, service, () => agentsListen(agents));
+  await waitUntilReachable(context, service, () => areAgentsListening(agents));
 }
 
 /** @throws StartError if the service ends meanwhile, or does not answer in time */
-export async function untilAnswers(
+export async function waitUntilReachable(
   context: Context,
   name: string,
-  answers: () => Promise<boolean>,
+  isReachable: () => Promise<boolean>,
 ): Promise<void> {
-  const answered = await becomes(async () => {
+  const answered = await pollUntil(async () => {
     context.supervisor.requireRunning(name);
-    return answers();
-  }, answerTimeoutMs);
+    return isReachable();
+  }, startTimeoutMs);
   if (answered) return;
   throw new StartError(
-    `${name} did not answer within ${answerTimeoutMs / 1_000} s; see ${context.layout.log(name)}`,
+    `${name} did not answer within ${startTimeoutMs / 1_000} s; see ${context.layout.log(name)}`,
   );
 }
 
@@ -74,19 +74,19 @@ export async function waitUntilServing(
   const { supervisor, layout } = context;
   const record = context.record();
   const served = new AbortController();
-  void tellWaiting(context, numbers, served.signal);
+  void reportWaiting(context, numbers, served.signal);
   await Promise.all(
     numbers.map(async (number) => {
       const [name, url] = [nodeName(number), nodeUrl(record, number)];
       const isServing = () =>
-        becomes(() => {
+        pollUntil(() => {
           supervisor.requireRunning(name);
           return serves(url);
         }, timeoutMs);
       let read = "";
       while (!(await isServing())) {
         const before = read;
-        read = await snapshotsRead(context, numbers);
+        read = await fetchSnapshotProgress(context, numbers);
         if (read !== before) continue;
         const why = await whyNotServing(url);
         throw new StartError(
@@ -98,25 +98,28 @@ export async function waitUntilServing(
 }
 
 /**
- * Each node's progress with a large snapshot. A node that has read its own waits for the others, so none is given up
- * while one of them gets on.
+ * Each node's progress in reading a large snapshot. A node that has finished waits for the others, so no node times out
+ * while any of them makes progress.
  */
-async function snapshotsRead(context: Context, numbers: readonly number[]): Promise<string> {
-  const lines = await Promise.all(numbers.map((number) => waitingOf(context, number)));
+async function fetchSnapshotProgress(
+  context: Context,
+  numbers: readonly number[],
+): Promise<string> {
+  const lines = await Promise.all(numbers.map((number) => describeWaiting(context, number)));
   return lines.filter((line) => line?.includes("snapshot")).join("\n");
 }
 
 /** If a start takes long, reports what it waits for, whenever that changes. */
-async function tellWaiting(
+async function reportWaiting(
   context: Context,
   numbers: readonly number[],
   served: AbortSignal,
 ): Promise<void> {
   let lastLine = "";
   for (;;) {
-    await delay(tellEveryMs, undefined, { signal: served }).catch(() => undefined);
+    await delay(reportIntervalMs, undefined, { signal: served }).catch(() => undefined);
     if (served.aborted) return;
-    const lines = await Promise.all(numbers.map((number) => waitingOf(context, number)));
+    const lines = await Promise.all(numbers.map((number) => describeWaiting(context, number)));
     const waiting = lines.filter((line) => line !== null);
     const text = waiting.join("\n");
     // Each line is reported by itself, because the time is put before it.
@@ -125,18 +128,18 @@ async function tellWaiting(
   }
 }
 
-async function waitingOf(context: Context, number: number): Promise<string | null> {
+async function describeWaiting(context: Context, number: number): Promise<string | null> {
   const url = nodeUrl(context.record(), number);
   if (await serves(url)) return null;
-  return `${nodeName(number).padEnd(10)} ${startingText(await whyNotServing(url))}`;
+  return `${nodeName(number).padEnd(10)} ${describeStarting(await whyNotServing(url))}`;
 }
 
 /**
- * What a node has not done yet is no error while it starts: what it waits for is of interest, if anything.
+ * Rewords a reason for a starting node: not serving yet is normal, and only what it waits for is of interest.
  *
- * @param reason as `whyNotServing` tells it
+ * @param reason the result of `whyNotServing`
  */
-export function startingText(reason: string): string {
+export function describeStarting(reason: string): string {
   const [, waiting] = /\bit waits for (.*)$/s.exec(reason) ?? [];
   if (waiting !== undefined) return `is starting, and waits for ${waiting}`;
   return /^(does not answer|no active leader|recovering|the node is starting)/.test(reason)
@@ -145,7 +148,7 @@ export function startingText(reason: string): string {
 }
 
 /** The time that a wait may take longer if blocks come at fixed intervals. */
-export function blocksMs({
+export function blockDelayMs({
   record,
   nodeEnvironment,
 }: Pick<Context, "record" | "nodeEnvironment">): number {

@@ -27,18 +27,18 @@ export const defaults = {
 
 /** The record to start from. Nothing may run on the data directory. */
 export function planCluster(
-  wishes: Wishes,
-  held: ClusterRecord | null,
+  options: Wishes,
+  existing: ClusterRecord | null,
   layout: Layout,
 ): Omit<ClusterRecord, "socketDir"> {
-  const basePort = wishes.basePort ?? held?.basePort ?? defaults.basePort;
-  const tls = wishes.tls ?? held?.tls ?? defaults.tls;
-  const deployed = held?.deployment ?? null;
-  const resumed = deployed === null ? null : held;
-  if (resumed !== null) requireSame(resumed, wishes, layout);
-  const nodeCount = wishes.nodeCount ?? held?.nodes.length ?? defaults.nodeCount;
+  const basePort = options.basePort ?? existing?.basePort ?? defaults.basePort;
+  const tls = options.tls ?? existing?.tls ?? defaults.tls;
+  const deployed = existing?.deployment ?? null;
+  const resumed = deployed === null ? null : existing;
+  if (resumed !== null) requireSame(resumed, options, layout);
+  const nodeCount = options.nodeCount ?? existing?.nodes.length ?? defaults.nodeCount;
   const nodes = resumed?.nodes ?? newNodes(nodeCount);
-  const { blockTimeSeconds = held?.blockTimeSeconds ?? defaults.blockTimeSeconds } = wishes;
+  const { blockTimeSeconds = existing?.blockTimeSeconds ?? defaults.blockTimeSeconds } = options;
   return {
     format: 2,
     nodes,
@@ -46,7 +46,7 @@ export function planCluster(
     basePort,
     tls,
     blockTimeSeconds,
-    ...(wishes.dockerSocket && { dockerSocket: resolve(wishes.dockerSocket) }),
+    ...(options.dockerSocket && { dockerSocket: resolve(options.dockerSocket) }),
     deployment: deployed,
     supervisor: null,
     processes: [],
@@ -58,16 +58,16 @@ function newNodes(count: number): readonly RecordedNode[] {
 }
 
 /** @throws StartError if something still runs on the data directory */
-export function requireStopped(held: ClusterRecord | null, layout: Layout): void {
-  if (held === null) return;
-  const { supervisor } = held;
+export function requireStopped(existing: ClusterRecord | null, layout: Layout): void {
+  if (existing === null) return;
+  const { supervisor } = existing;
   if (supervisor !== null && isRunning(supervisor)) {
     throw new StartError(
       `a cluster runs on ${layout.dataDir} already (${supervisor.name}, pid ${supervisor.pid}); ` +
         `${stopCommand(layout)} ends it`,
     );
   }
-  const leftOver = held.processes.filter(isRunning);
+  const leftOver = existing.processes.filter(isRunning);
   if (leftOver.length === 0) return;
   const list = leftOver.map(({ name, pid }) => `${name} (pid ${pid})`).join(", ");
   throw new StartError(
@@ -77,10 +77,10 @@ export function requireStopped(held: ClusterRecord | null, layout: Layout): void
 }
 
 /** Members are on the chain: a start does not change them. They report new addresses themselves. */
-function requireSame(held: ClusterRecord, { nodeCount }: Wishes, layout: Layout): void {
-  const count = held.nodes.length;
+function requireSame(existing: ClusterRecord, { nodeCount }: Wishes, layout: Layout): void {
+  const count = existing.nodes.length;
   if (nodeCount === undefined || nodeCount === count) return;
-  const names = held.nodes.map(({ number }) => nodeName(number)).join(", ");
+  const names = existing.nodes.map(({ number }) => nodeName(number)).join(", ");
   throw new StartError(
     `${layout.dataDir} holds a cluster of ${count} (${names}), not of ${nodeCount}: its ` +
       "members are on the chain; start it as it is, then `npx dstack-cluster join` and `npx dstack-cluster leave` " +

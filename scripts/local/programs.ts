@@ -1,9 +1,9 @@
 /** Finds the programs that a local cluster runs, before anything starts. */
 import { accessSync, constants } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { bundleOf } from "../lib/bundles.ts";
+import { findBundle } from "../lib/bundles.ts";
 import { StartError } from "../lib/failure.ts";
-import { fetchedFoundryProgram } from "../lib/foundry.ts";
+import { findOrFetchFoundryProgram } from "../lib/foundry.ts";
 
 export type Programs = {
   /** anvil's own binary: the npm package's wrapper would leave it behind when killed. */
@@ -25,15 +25,15 @@ export async function findPrograms(anvilOverride: string | undefined): Promise<P
   return {
     anvil:
       anvilOverride === undefined
-        ? await fetchedFoundryProgram("anvil")
-        : executable(anvilOverride, "ANVIL"),
+        ? await findOrFetchFoundryProgram("anvil")
+        : requireExecutable(anvilOverride, "ANVIL"),
     node: process.execPath,
-    simulatorMain: bundleOf("simulator/src/main.ts") ?? readable(simulatorMain),
-    nodeMain: bundleOf("node/src/main.ts") ?? readable(nodeMain),
+    simulatorMain: findBundle("simulator/src/main.ts") ?? requireReadable(simulatorMain),
+    nodeMain: findBundle("node/src/main.ts") ?? requireReadable(nodeMain),
   };
 }
 
-function executable(path: string, source: string): string {
+function requireExecutable(path: string, source: string): string {
   try {
     accessSync(path, constants.X_OK);
     return path;
@@ -42,7 +42,7 @@ function executable(path: string, source: string): string {
   }
 }
 
-function readable(path: string): string {
+function requireReadable(path: string): string {
   try {
     accessSync(path, constants.R_OK);
     return path;

@@ -1,12 +1,12 @@
 /** The set-up of a start: the contract, and its record of each node. */
 
 import { reasonOf, StartError } from "../lib/failure.ts";
-import { nodeName, rpcUrlOf } from "../target/addresses.ts";
+import { localRpcUrl, nodeName } from "../target/addresses.ts";
 import { guestSocket } from "../target/layout.ts";
 import type { ClusterRecord, RecordedNode } from "../target/record.ts";
 import type { Deployment, SetUp, SetUpRequest } from "./chain/setup.ts";
 import type { Context } from "./context.ts";
-import { answerTimeoutMs, blocksMs } from "./nodes.ts";
+import { blockDelayMs, startTimeoutMs } from "./nodes.ts";
 
 export type Provision = {
   readonly deployment: NonNullable<ClusterRecord["deployment"]>;
@@ -24,7 +24,7 @@ export type NodeAtStart = RecordedNode & {
  * @throws StartError
  */
 export async function provision(context: Context, setUp: SetUp): Promise<Provision> {
-  const { chainId, contract, appId, deployed, nodes: found } = await attempt(context, setUp);
+  const { chainId, contract, appId, deployed, nodes: found } = await runSetUp(context, setUp);
   const deployment = { chainId, contract, appId };
   const nodes = context.record().nodes.map((node, position): NodeAtStart => {
     // The order of the agents is that of the record.
@@ -38,23 +38,23 @@ export async function provision(context: Context, setUp: SetUp): Promise<Provisi
   return { deployment, nodes };
 }
 
-async function attempt(context: Context, setUp: SetUp): Promise<Deployment> {
+async function runSetUp(context: Context, setUp: SetUp): Promise<Deployment> {
   const { deployment } = context.record();
   try {
-    return await setUp(requestOf(context));
+    return await setUp(buildSetUpRequest(context));
   } catch (error) {
     const remedy = deployment === null ? "" : "; --fresh starts over without the data";
     throw new StartError(`set-up: ${reasonOf(error)}${remedy}`, { cause: error });
   }
 }
 
-function requestOf(context: Context): SetUpRequest {
+function buildSetUpRequest(context: Context): SetUpRequest {
   const { socketDir, basePort, deployment, nodes } = context.record();
   const names = nodes.map(({ number }) => nodeName(number));
   return {
-    rpcUrl: rpcUrlOf(basePort),
+    rpcUrl: localRpcUrl(basePort),
     agents: names.map((name) => ({ name, endpoint: guestSocket(socketDir, name) })),
     contract: deployment?.contract ?? null,
-    timeoutMs: answerTimeoutMs + blocksMs(context),
+    timeoutMs: startTimeoutMs + blockDelayMs(context),
   };
 }

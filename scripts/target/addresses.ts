@@ -3,15 +3,15 @@ import { chainPortOf, host, nodePortsOf } from "./ports.ts";
 import type { ClusterRecord } from "./record.ts";
 
 /** The settings from which nodes' URLs follow. */
-export type ServedBy = Pick<ClusterRecord, "basePort" | "tls">;
+export type UrlSettings = Pick<ClusterRecord, "basePort" | "tls">;
 export function nodeName(number: number): string {
   return `node${number}`;
 }
 
-export function nodeUrl({ basePort, tls }: ServedBy, number: number): string {
+export function nodeUrl({ basePort, tls }: UrlSettings, number: number): string {
   return `${tls ? "https" : "http"}://${host}:${nodePortsOf(basePort, number).http}`;
 }
 
-export function rpcUrlOf(basePort: number): string {
+export function localRpcUrl(basePort: number): string {
   return `http://${host}:${chainPortOf(basePort)}`;
 }

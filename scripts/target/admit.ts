@@ -1,4 +1,4 @@
-/** Inside a CVM: gets a certificate for a new key from a node, by a quote over that key. */
+/** Inside a CVM: gets a certificate for a new key from a node, using a quote over that key. */
 import { generateKeyPairSync } from "node:crypto";
 import { z } from "zod";
 import { proveWorkload } from "../../node/src/tee/workload.ts";
@@ -21,12 +21,12 @@ export type Admitted = {
   readonly key: string;
 };
 
-const offered = z.object({
+const challengeSchema = z.object({
   nonce: z.string().regex(/^[0-9a-f]{64}$/),
   chainId: z.number().int().positive(),
   contract: z.string().regex(/^0x[0-9a-f]{40}$/),
 });
-const accepted = z.object({ user: z.string(), certificate: z.string() });
+const certificateSchema = z.object({ user: z.string(), certificate: z.string() });
 
 /** @throws EnclaveError; Error if the node refuses */
 export async function admit(
@@ -34,13 +34,15 @@ export async function admit(
   { agent, contract, user }: AdmissionRequest,
 ): Promise<Admitted> {
   const url = new URL("/admission", node);
-  const { nonce, ...cluster } = offered.parse(await postPinned(url, {}, { pin: anyKey }));
+  const { nonce, ...cluster } = challengeSchema.parse(await postPinned(url, {}, { pin: anyKey }));
   if (contract !== undefined && contract !== cluster.contract) {
     throw new Error(`${url.origin} belongs to the cluster of ${cluster.contract}, not ${contract}`);
   }
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const der = publicKey.export({ type: "spki", format: "der" }).toString("hex");
   const proof = await proveWorkload(agent, cluster, { publicKey: der, nonce });
-  const answer = accepted.parse(await postPinned(url, { ...proof, user }, { pin: anyKey }));
+  const answer = certificateSchema.parse(
+    await postPinned(url, { ...proof, user }, { pin: anyKey }),
+  );
   return { ...answer, key: privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
 }

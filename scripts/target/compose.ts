@@ -6,16 +6,16 @@ import type { ComposeCluster } from "./cluster.ts";
 import { castEndpoint } from "./docker/cast.ts";
 import { contractOf } from "./docker/contract.ts";
 import { DockerError, docker } from "./docker/docker.ts";
-import { partsOf, paths, projectsIn } from "./docker/parts.ts";
+import { findContainers, listProjects, paths } from "./docker/parts.ts";
 
 /** Without Docker there are none. COMPOSE_PROJECT_NAME leaves at most one. */
 export function listComposeProjects(): Promise<readonly string[]> {
-  return projectsIn(projectRoot.replace(/\/$/, "")).catch(ifDockerFails([]));
+  return listProjects(projectRoot.replace(/\/$/, "")).catch(ifDockerFails([]));
 }
 
 /** Rejects with a ChangeError if the project's containers are not a cluster. */
 export async function openComposeCluster(project: string): Promise<ComposeCluster> {
-  const { chain, simulator, nodes } = await partsOf(project);
+  const { chain, simulator, nodes } = await findContainers(project);
   const rpcUrl = await findPublishedChain(chain.name);
   const rootFile = `${paths.sockets}/attestation-root.pem`;
   return {

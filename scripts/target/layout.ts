@@ -15,7 +15,7 @@ export type Layout = {
   readonly chainState: string;
   /** Old copies of nodes' disks, by the nodes' names. */
   readonly savedDir: string;
-  /** Files that faults by hand need as long as they last. */
+  /** Files that manually injected faults need while they last. */
   readonly faultsDir: string;
   nodeDir(name: string): string;
   log(name: string): string;
@@ -23,7 +23,7 @@ export type Layout = {
 
 /** `sun_path` of Linux holds 107 bytes before its final zero; macOS holds 103. */
 const socketPathBytesMax = 103;
-const farSocketPrefix = "dstack-sockets-";
+const temporarySocketPrefix = "dstack-sockets-";
 
 export function layoutOf(dataDir: string): Layout {
   const root = resolve(dataDir);
@@ -53,16 +53,16 @@ export async function makeSocketDir(layout: Layout): Promise<string> {
   const near = join(layout.dataDir, "sockets");
   const longest = guestSocket(near, `node${nodeNumberMax}`);
   if (Buffer.byteLength(longest) > socketPathBytesMax) {
-    return mkdtemp(join(realpathSync(tmpdir()), farSocketPrefix));
+    return mkdtemp(join(realpathSync(tmpdir()), temporarySocketPrefix));
   }
   await makePrivateFolder(near);
   return near;
 }
 
 /** Removes a folder of sockets outside the data directory, and no other folder. */
-export function removeFarSockets(socketDir: string): void {
+export function removeTemporarySockets(socketDir: string): void {
   const [folder, name] = [dirname(socketDir), basename(socketDir)];
-  if (folder !== realpathSync(tmpdir()) || !name.startsWith(farSocketPrefix)) return;
+  if (folder !== realpathSync(tmpdir()) || !name.startsWith(temporarySocketPrefix)) return;
   rmSync(socketDir, { recursive: true, force: true });
 }
 
@@ -89,7 +89,7 @@ export function controlSocket(socketDir: string): string {
 export function removeData(layout: Layout): void {
   const ours = /^(cluster\.json|chain|sockets|logs|saved|faults|node[1-9][0-9]?)$/;
   // The lock's file stays: without it, another start could take a new lock while this one is held.
-  const names = entriesOf(layout.dataDir).filter((name) => !/^lock(\.holder)?$/.test(name));
+  const names = listEntries(layout.dataDir).filter((name) => !/^lock(\.holder)?$/.test(name));
   const foreign = names.filter((name) => !ours.test(name));
   if (foreign.length > 0) {
     throw new StartError(
@@ -100,7 +100,7 @@ export function removeData(layout: Layout): void {
   for (const name of names) rmSync(join(layout.dataDir, name), { recursive: true, force: true });
 }
 
-function entriesOf(directory: string): readonly string[] {
+function listEntries(directory: string): readonly string[] {
   try {
     return readdirSync(directory);
   } catch (error) {

@@ -21,7 +21,7 @@ export const host = "127.0.0.1";
 /** Maximum number of nodes at the same time. */
 export const nodeCountMax = 21;
 const peerOffset = 100;
-/** A number is never given twice, and each number has ports of its own. */
+/** A node number is never reused, and each number has its own ports. */
 export const nodeNumberMax = peerOffset - 1;
 /** Long enough for a cluster to begin listening there. */
 const reservedMs = 60_000;
@@ -63,7 +63,7 @@ export function firstNumbers(count: number): readonly number[] {
  * @throws StartError naming every port that something else listens on
  */
 export async function requireFree(ports: readonly Port[], remedy: string): Promise<void> {
-  const taken = await takenOf(ports);
+  const taken = await findTaken(ports);
   if (taken.length === 0) return;
   const list = taken.map(({ port, use }) => `${port} (${use})`).join(", ");
   const are = taken.length === 1 ? "port is" : "ports are";
@@ -90,7 +90,7 @@ export async function findBasePort(nodeCount: number, forMs = reservedMs): Promi
 }
 
 /** Long enough to build images, and for a cluster in containers to be stopped and started again. */
-export const whileBuildingMs = 900_000;
+export const buildReservationMs = 900_000;
 
 /** Kernels hand out higher ports. */
 const [first, count, size] = [16_000, 16, 1_000];
@@ -102,7 +102,7 @@ async function findFreeBlock(nodeCount: number, forMs: number): Promise<number |
     // No node uses this port. It keeps others who look for a block at the same time from taking this one.
     const reserved = await listenOn(basePort + size - 1);
     if (reserved === null) continue;
-    if ((await takenOf(portsInUse(portsOf(basePort, firstNumbers(nodeCount))))).length === 0) {
+    if ((await findTaken(portsInUse(portsOf(basePort, firstNumbers(nodeCount))))).length === 0) {
       reserved.unref();
       setTimeout(() => reserved.close(), forMs).unref();
       return basePort;
@@ -129,9 +129,9 @@ export function portsOfNode({ number, http, peer }: NodePorts): readonly Port[] 
   ];
 }
 
-async function takenOf(wanted: readonly Port[]): Promise<readonly Port[]> {
-  const free = await Promise.all(wanted.map(({ port }) => isFree(port)));
-  return wanted.filter((_, position) => free[position] !== true);
+async function findTaken(ports: readonly Port[]): Promise<readonly Port[]> {
+  const free = await Promise.all(ports.map(({ port }) => isFree(port)));
+  return ports.filter((_, position) => free[position] !== true);
 }
 
 async function isFree(port: number): Promise<boolean> {

@@ -26,7 +26,7 @@ const recordSchema = z.object({
   format: z.literal(formatVersion),
   /** Ascending by number, without those that have left. */
   nodes: z.array(nodeSchema).min(1).readonly(),
-  /** The highest number that was ever given. */
+  /** The highest node number that was ever assigned. */
   lastNumber: z.number().int().min(1).max(nodeNumberMax),
   /** All ports follow from this one. */
   basePort: z.number().int().positive(),
@@ -77,7 +77,7 @@ export async function writeRecord(path: string, record: ClusterRecord): Promise<
   await rename(next, path);
 }
 
-export function numbersIn({ nodes }: Pick<ClusterRecord, "nodes">): readonly number[] {
+export function nodeNumbers({ nodes }: Pick<ClusterRecord, "nodes">): readonly number[] {
   return nodes.map(({ number }) => number);
 }
 

@@ -15,7 +15,7 @@ export function stopCommand(layout: Layout): string {
 }
 
 /** @throws ChangeError that says how to start a cluster, if none runs on the data directory */
-export function recordOfRunning(layout: Layout): ClusterRecord {
+export function requireRunningRecord(layout: Layout): ClusterRecord {
   const record = readRecord(layout.record);
   if (record === null) {
     throw new ChangeError(

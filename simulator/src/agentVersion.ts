@@ -1,4 +1,4 @@
-/** Differences between guest agents of the 0.5 series: one simulator can play any of them. */
+/** Differences between guest agents of the 0.5 series: one simulator can emulate any of them. */
 
 export type AgentVersion = {
   readonly text: string;

@@ -23,9 +23,9 @@ export type AppSettings = {
   /** The compose file as deployed, byte for byte: its hash is the compose hash. */
   readonly appCompose: Uint8Array;
   readonly agentVersion: AgentVersion;
-  /** The operating system image below the app. */
+  /** The operating system image that the app runs on. */
   readonly image: OsImage;
-  /** Name of the machine below. Its certificate and device id follow from name and seed. */
+  /** The name of the host machine. Its certificate and device id derive from this name and the seed. */
   readonly device: string;
   /** 16 bytes: the versions of the TDX module and what loads it, as quotes state them. */
   readonly tdxSvn: Uint8Array;
@@ -76,12 +76,14 @@ export async function createApp(settings: AppSettings): Promise<App> {
     keyProviderInfo: keyProviderInfo(kms),
     authority,
     pki,
-    signQuote: quoteSigner(settings.faults.includes("foreign-root") ? await foreign(pki) : pki),
+    signQuote: quoteSigner(
+      settings.faults.includes("foreign-root") ? await createForeignPki(pki) : pki,
+    ),
   };
 }
 
-/** The hierarchy of another seed: the same device name, below a root that nobody was told of. */
-function foreign(pki: Pki): Promise<Pki> {
+/** The hierarchy of another seed: the same device name, under an untrusted root. */
+function createForeignPki(pki: Pki): Promise<Pki> {
   return createPki(`not ${pki.seed}`, pki.device.name);
 }
 

@@ -6,27 +6,27 @@ import { type AgentVersion, parseAgentVersion } from "./agentVersion.ts";
 import { defaultAppCompose } from "./app.ts";
 import { faultHelp } from "./faults.ts";
 import { type GatewaySettings, gatewayLimits } from "./gateway.ts";
-import { inventedImage, type OsImage } from "./measurement/osImage.ts";
+import { createFakeImage, type OsImage } from "./measurement/osImage.ts";
 import type { MeasuredEvent } from "./measurement/register.ts";
 import {
   agentVersion,
-  appId,
+  collectFault,
+  collectGatewayRoute,
+  collectInstanceName,
   type Faults,
-  fault,
-  freeName,
-  gatewayRoute,
-  instanceCount,
-  instanceName,
-  limit,
-  mode,
-  mrtd,
   noFaults,
-  osImageHash,
+  parseAppId,
+  parseInstanceCount,
+  parseLimit,
+  parseMode,
+  parseMrtd,
+  parseName,
+  parseOsImageHash,
+  parseTdxSvn,
   port,
   portMax,
   readBootLog,
   readCompose,
-  tdxSvn,
 } from "./optionValues.ts";
 import { defaultModel, type IntelModel, intelModels } from "./pccs/intelLevels.ts";
 import { teeTcbSvn } from "./pki/device.ts";
@@ -75,7 +75,7 @@ const notes = `
 Each instance has dstack.sock and, for older clients, tappd.sock; a TCP port serves both. Programs
 find it by DSTACK_SIMULATOR_ENDPOINT. All instances share the app's key.
 
-Once all listen, one line of JSON has "event":"ready" and the identity of --print-identity. Hex has
+Once all listen, one line of JSON has "event":"ready" and the output of --print-identity. Hex has
 no 0x, except kmsRoot: the account that a contract must accept. That follows from the seed alone, so
 deploy the contract first and pass it as --app-id, which changes derived keys and instance ids.
 deviceId is the SHA-256 of the PPID in the device's certificate.
@@ -85,7 +85,7 @@ rootcacrl (valid from 2020 to 2049, as certificates are), and qe/identity and tc
 days; fmspc=00DE57AC0000 only). With --fault-control, callers on this machine can POST a JSON array
 of its faults to /faults, and GET them. Faults of quotes last as long as the process.
 
-The log has refused requests at info, answered ones at debug, and never keys.
+The log has refused requests at info, successful ones at debug, and never keys.
 Exit codes: 1 if a socket is in use, 2 for a wrong option.
 `;
 const logLevels = ["trace", "debug", "info", "warn", "error", "fatal", "silent"];
@@ -105,7 +105,7 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
   checkOptions(command, options, instanceNames);
   return {
     ...options,
-    image: imageOf(options),
+    image: buildImage(options),
     faults: options.fault.quote,
     collateralFaults: options.fault.collateral,
     printIdentity: options.printIdentity ?? false,
@@ -124,8 +124,8 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
   };
 }
 
-function imageOf(options: Options): OsImage {
-  const image = inventedImage(options.osImage);
+function buildImage(options: Options): OsImage {
+  const image = createFakeImage(options.osImage);
   return {
     ...image,
     mrtd: options.mrtd ?? image.mrtd,
@@ -136,7 +136,7 @@ function imageOf(options: Options): OsImage {
 
 function defineCommand(): Command {
   const command = new Command("simulator")
-    .description("A dstack guest agent for machines without TDX. It proves nothing to anyone.")
+    .description("A dstack guest agent for machines without TDX. Its quotes prove nothing.")
     .helpOption("-h, --help", "show this help")
     .addHelpText("after", `${notes}\n${faultHelp()}`)
     .allowExcessArguments(false)
@@ -159,31 +159,33 @@ function instanceOptions(): readonly Option[] {
       .argParser((path) => resolve(path))
       .default(resolve(".cluster/simulator"), ".cluster/simulator"),
     new Option("--socket-mode <octal>", "permission bits of the sockets, such as 0666")
-      .argParser(mode)
+      .argParser(parseMode)
       .default(null, "the umask's"),
     new Option("--instances <count>", "how many instances, named node1, node2, …")
-      .argParser(instanceCount)
+      .argParser(parseInstanceCount)
       .default(3),
-    new Option("--instance <name>", "an instance of this name instead; repeatable")
-      .argParser(instanceName)
+    new Option("--instance <name>", "use named instances instead of --instances; repeatable")
+      .argParser(collectInstanceName)
       .default([], "none"),
     new Option("--tcp-port <port>", "also serve instance i at this port + i - 1")
       .argParser(port)
-      .default(null, "sockets alone"),
+      .default(null, "sockets only"),
     new Option("--tcp-host <host>", "the host of these ports").default("127.0.0.1"),
   ];
 }
 
 function appOptions(): readonly Option[] {
   return [
-    new Option("--seed <text>", "all keys and ids follow from it").default("dstack-cluster"),
+    new Option("--seed <text>", "the seed from which all keys and ids are derived").default(
+      "dstack-cluster",
+    ),
     new Option("--app-id <hex>", "20 bytes, such as the address of the app's contract")
-      .argParser(appId)
+      .argParser(parseAppId)
       .default(null, "the start of the compose hash"),
     new Option("--app-compose <file>", "the app's compose file, hashed byte for byte")
       .argParser(readCompose)
-      .default(defaultAppCompose, "a small one"),
-    new Option("--agent-version <version>", "0.5.4 to 0.5.11")
+      .default(defaultAppCompose, "a minimal file"),
+    new Option("--agent-version <version>", "the guest agent version to emulate, 0.5.4 to 0.5.11")
       .argParser(agentVersion)
       .default(parseAgentVersion("0.5.8"), "0.5.8"),
     new Option("--event-log <form>", "whether a quote's log has the digests that real agents omit")
@@ -194,28 +196,31 @@ function appOptions(): readonly Option[] {
 
 function machineOptions(): readonly Option[] {
   return [
-    new Option("--device <text>", "the machine below: its certificate and device id follow from it")
-      .argParser(freeName)
+    new Option(
+      "--device <text>",
+      "the machine's name, which determines its certificate and device id",
+    )
+      .argParser(parseName)
       .default("default"),
     new Option(
       "--tdx-svn <hex>",
-      "what quotes say of the TDX module: its version, its line, its microcode; 030303 is TDX_03",
+      "the TDX module's SVN, major version and microcode in quotes; 030303 is TDX_03",
     )
-      .argParser(tdxSvn)
+      .argParser(parseTdxSvn)
       .default(teeTcbSvn, "050102"),
-    new Option("--os-image <text>", "the image: MRTD, registers 0 to 2 and its hash follow from it")
-      .argParser(freeName)
-      .default("simulator"),
-    new Option("--mrtd <hex>", "48 bytes in place of the image's")
-      .argParser(mrtd)
-      .default(null, "the image's"),
-    new Option("--os-image-hash <hex>", "32 bytes in place of the image's")
-      .argParser(osImageHash)
-      .default(null, "the image's"),
     new Option(
-      "--boot-log <file>",
-      "JSON of the events of registers 0 to 2 in place of the image's",
+      "--os-image <text>",
+      "the OS image's name, which determines MRTD, registers 0 to 2 and its hash",
     )
+      .argParser(parseName)
+      .default("simulator"),
+    new Option("--mrtd <hex>", "override the image's MRTD (48 bytes)")
+      .argParser(parseMrtd)
+      .default(null, "the image's"),
+    new Option("--os-image-hash <hex>", "override the image's hash (32 bytes)")
+      .argParser(parseOsImageHash)
+      .default(null, "the image's"),
+    new Option("--boot-log <file>", "override the image's events for registers 0 to 2 (JSON)")
       .argParser(readBootLog)
       .default(null, "the image's"),
   ];
@@ -227,36 +232,36 @@ function attestationOptions(): readonly Option[] {
       .argParser(port)
       .default(null, "none is served"),
     new Option("--pccs-host <host>", "the host of this port").default("127.0.0.1"),
-    new Option("--tcb-levels <fmspc>", "the real model whose updates a machine here needs")
+    new Option("--tcb-levels <fmspc>", "use the TCB levels of this real processor model")
       .choices(intelModels)
       .default(defaultModel),
-    new Option("--fault <name>", "something wrong on purpose, see below; repeatable")
-      .argParser(fault)
+    new Option("--fault <name>", "inject a fault from the list below; repeatable")
+      .argParser(collectFault)
       .default(noFaults, "none"),
-    new Option("--fault-control", "let POST /faults at the PCCS change what is wrong with it"),
+    new Option("--fault-control", "allow POST /faults to change the PCCS's faults"),
   ];
 }
 
 function gatewayOptions(): readonly Option[] {
   return [
-    new Option("--gateway-route <port:target>", "pass a port on, as dstack's gateway; repeatable")
-      .argParser(gatewayRoute)
+    new Option("--gateway-route <port:target>", "forward a port like dstack's gateway; repeatable")
+      .argParser(collectGatewayRoute)
       .default([], "none"),
-    new Option("--gateway-total-ms <ms>", "it ends every connection after this time")
-      .argParser(limit)
+    new Option("--gateway-total-ms <ms>", "the gateway's maximum connection lifetime")
+      .argParser(parseLimit)
       .default(gatewayLimits.totalMs, "five hours"),
-    new Option("--gateway-idle-ms <ms>", "and a silent one after this time")
-      .argParser(limit)
+    new Option("--gateway-idle-ms <ms>", "the gateway's idle timeout")
+      .argParser(parseLimit)
       .default(gatewayLimits.idleMs, "ten minutes"),
-    new Option("--gateway-connections <count>", "how many it takes, over all routes")
-      .argParser(limit)
+    new Option("--gateway-connections <count>", "the gateway's connection limit, across all routes")
+      .argParser(parseLimit)
       .default(gatewayLimits.connectionsMax),
   ];
 }
 
 function processOptions(): readonly Option[] {
   return [
-    new Option("--log-level <level>", "of the JSON log on standard output")
+    new Option("--log-level <level>", "the level of the JSON log on standard output")
       .choices(logLevels)
       .default("info"),
     new Option("--print-identity", "print root, app and instances as JSON, and exit"),
@@ -280,7 +285,7 @@ function checkOptions(command: Command, options: Options, names: readonly string
   }
   if (faultControl) command.error("error: --fault-control controls nothing without --pccs-port");
   if (collateralFault !== undefined) {
-    command.error(`error: --fault ${collateralFault} is nowhere seen without --pccs-port`);
+    command.error(`error: --fault ${collateralFault} has no effect without --pccs-port`);
   }
 }
 

@@ -14,18 +14,18 @@ import {
 } from "./quote/layout.ts";
 
 /** Evidence over the registers as they are now. @param reportData 64 bytes */
-export function evidenceOver(instance: Instance, reportData: Uint8Array): Evidence {
+export function createEvidence(instance: Instance, reportData: Uint8Array): Evidence {
   const { faults } = instance.app.settings;
-  const [replayed] = faults.includes("replayed-quote") ? instance.given : [];
+  const [replayed] = faults.includes("replayed-quote") ? instance.firstEvidence : [];
   if (replayed !== undefined) return replayed;
 
   const evidence = {
     quote: signedQuote(instance, reportData, faults),
     events: faults.includes("wrong-event-log")
-      ? instance.events.map(withLie)
+      ? instance.events.map(falsifyEvent)
       : [...instance.events],
   };
-  if (instance.given.length === 0) instance.given.push(evidence);
+  if (instance.firstEvidence.length === 0) instance.firstEvidence.push(evidence);
   return evidence;
 }
 
@@ -46,7 +46,7 @@ function signedQuote(
 }
 
 /** Changes an event that no other check looks at: only a replay of the log notices. */
-function withLie(event: MeasuredEvent): MeasuredEvent {
+function falsifyEvent(event: MeasuredEvent): MeasuredEvent {
   return event.name === "mr-kms" ? { ...event, payload: complement(event.payload) } : event;
 }
 

@@ -10,19 +10,19 @@
 
 const quoteFaults = {
   "wrong-report-data": "quotes hold the complement of the report data that was asked for",
-  debug: "quotes are of a trust domain that its host may debug",
+  debug: "quotes come from a trust domain that its host may debug",
   "replayed-quote": "each instance answers every request with the first quote that it gave",
-  "wrong-event-log": "a quote's log tells another mr-kms than was measured: it does not replay",
-  "foreign-root": "quotes are signed below the root of another seed",
+  "wrong-event-log": "a quote's log reports a false mr-kms, so its replay fails",
+  "foreign-root": "quotes are signed under the root of another seed",
   "bad-signature": "one bit of a quote's signature is wrong",
 } as const;
 
 const collateralFaults = {
   "out-of-date": "the platform lacks updates: status OutOfDate, with an advisory",
-  "tcb-revoked": "the platform's state of updates is revoked: status Revoked",
+  "tcb-revoked": "the platform's TCB level is revoked: status Revoked",
   "pck-revoked": "the list of the platform authority revokes the device's certificate",
-  "expired-collateral": "TCB info, enclave identity and lists ended thirty days ago",
-  "not-found": "the PCCS knows nothing: status 404",
+  "expired-collateral": "TCB info, enclave identity and revocation lists expired thirty days ago",
+  "not-found": "the PCCS has no collateral: status 404",
   unavailable: "the PCCS is overloaded: status 503",
 } as const;
 

@@ -1,4 +1,4 @@
-/** Passes TCP connections on within the limits of dstack's gateway, which stands before every CVM. */
+/** Forwards TCP connections within the limits of dstack's gateway, which sits in front of every CVM. */
 import { connect, createServer, type Socket } from "node:net";
 import type { Server } from "./listen.ts";
 
@@ -22,22 +22,27 @@ export function gatewayServers(
 ): readonly { readonly server: Server; readonly port: number }[] {
   const callers = new Set<Socket>();
 
-  function passOn(caller: Socket, target: number): void {
+  function forward(caller: Socket, target: number): void {
     if (callers.size >= settings.connectionsMax) {
       caller.destroy();
       return;
     }
     callers.add(caller);
-    const onward = connect({ host: gatewayHost, port: target, noDelay: true, allowHalfOpen: true });
+    const upstream = connect({
+      host: gatewayHost,
+      port: target,
+      noDelay: true,
+      allowHalfOpen: true,
+    });
     const total = setTimeout(hangUp, settings.totalMs);
     function hangUp(): void {
       clearTimeout(total);
       callers.delete(caller);
       caller.destroy();
-      onward.destroy();
+      upstream.destroy();
     }
     caller.setTimeout(settings.idleMs, hangUp).on("error", hangUp).on("close", hangUp);
-    caller.pipe(onward.on("error", hangUp)).pipe(caller);
+    caller.pipe(upstream.on("error", hangUp)).pipe(caller);
   }
 
   function closeAllConnections(): void {
@@ -46,7 +51,7 @@ export function gatewayServers(
 
   return settings.routes.map(({ port, target }) => {
     const options = { noDelay: true, allowHalfOpen: true };
-    const server = createServer(options, (caller) => passOn(caller, target));
+    const server = createServer(options, (caller) => forward(caller, target));
     return { server: Object.assign(server, { closeAllConnections }), port };
   });
 }

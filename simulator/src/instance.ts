@@ -16,7 +16,7 @@ export type Instance = {
   /** Grows only by EmitEvent. A quote reads it in the same turn in which the quote is made. */
   readonly events: MeasuredEvent[];
   /** The instance's first evidence, once there is any. A host that replays repeats it. */
-  readonly given: Evidence[];
+  readonly firstEvidence: Evidence[];
   /** A client certificate that Info shows. Made at start, since clients allow Info 500 ms. */
   readonly demoCertificate: Certificate;
 };
@@ -42,7 +42,7 @@ export async function createInstance(app: App, name: string): Promise<Instance> 
     name,
     instanceId,
     events: [...bootLog(facts)],
-    given: [],
+    firstEvidence: [],
     demoCertificate: await issueLeaf(app.authority, { subject: "demo", clientAuth: true }),
   };
 }
@@ -73,11 +73,11 @@ export function tdReport(instance: Instance, reportData: Uint8Array): TdReport {
 
 function deriveInstanceId(app: App, name: string): Uint8Array {
   const seed = deriveSecret(utf8ToBytes(app.settings.seed), utf8ToBytes(`instance-seed:${name}`));
-  return instanceIdOf(seed.subarray(0, instanceSeedBytes), app.appId);
+  return computeInstanceId(seed.subarray(0, instanceSeedBytes), app.appId);
 }
 
 /** The id of the instance that keeps `seed` on its disk; both are 20 bytes. */
-export function instanceIdOf(seed: Uint8Array, appId: Uint8Array): Uint8Array {
+export function computeInstanceId(seed: Uint8Array, appId: Uint8Array): Uint8Array {
   return sha256(concatBytes(seed, appId)).slice(0, 20);
 }
 

@@ -1,4 +1,4 @@
-/** Sockets and ports, from a name in the file system to a server that answers on it. */
+/** Listens on Unix sockets and TCP ports. */
 import { chmod, lstat, unlink } from "node:fs/promises";
 import { connect, type Server as TcpServer } from "node:net";
 import { dirname } from "node:path";
@@ -18,11 +18,11 @@ export type Address =
 export async function listen(server: Server, address: Address): Promise<void> {
   if (address.kind === "tcp") {
     const { host, port } = address;
-    return bound(server, `tcp://${host}:${port}`, () => server.listen(port, host));
+    return bind(server, `tcp://${host}:${port}`, () => server.listen(port, host));
   }
   await makeFolder(dirname(address.path));
   await clearStaleSocket(address.path);
-  await bound(server, address.path, () => server.listen(address.path));
+  await bind(server, address.path, () => server.listen(address.path));
   if (address.mode !== null) await chmod(address.path, address.mode);
 }
 
@@ -35,7 +35,7 @@ export async function close(server: Server): Promise<void> {
   });
 }
 
-async function bound(server: Server, place: string, start: () => void): Promise<void> {
+async function bind(server: Server, place: string, start: () => void): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error) => {
       reject(new Error(`cannot listen at ${place}: ${error.message}`, { cause: error }));
@@ -46,22 +46,22 @@ async function bound(server: Server, place: string, start: () => void): Promise<
 }
 
 async function clearStaleSocket(path: string): Promise<void> {
-  const file = await lstat(path).catch(absent);
+  const file = await lstat(path).catch(nullIfMissing);
   if (file === null) return;
   if (!file.isSocket())
-    throw new Error(`cannot listen at ${path}: a file that is no socket exists`);
-  if (await isAnswered(path)) {
+    throw new Error(`cannot listen at ${path}: a file exists there that is not a socket`);
+  if (await isListening(path)) {
     throw new Error(`cannot listen at ${path}: another process answers there; stop it first`);
   }
   await unlink(path);
 }
 
-function absent(error: NodeJS.ErrnoException): null {
+function nullIfMissing(error: NodeJS.ErrnoException): null {
   if (error.code === "ENOENT") return null;
   throw error;
 }
 
-function isAnswered(path: string): Promise<boolean> {
+function isListening(path: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const probe = connect({ path });
     probe.once("connect", () => {

@@ -39,7 +39,7 @@ async function run(commandLine: CommandLine): Promise<number> {
     process.stdout.write(`${JSON.stringify(await identify(commandLine))}\n`);
     return 0;
   }
-  const stopRequested = signalled("SIGTERM", "SIGINT");
+  const stopRequested = waitForSignal("SIGTERM", "SIGINT");
   const logger = pino({ level: commandLine.logLevel, base: { name: "simulator" } });
   try {
     const simulator = await startSimulator(commandLine, logger);
@@ -54,7 +54,7 @@ async function run(commandLine: CommandLine): Promise<number> {
   }
 }
 
-function signalled(...signals: readonly NodeJS.Signals[]): Promise<NodeJS.Signals> {
+function waitForSignal(...signals: readonly NodeJS.Signals[]): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     for (const signal of signals) process.once(signal, () => resolve(signal));
   });

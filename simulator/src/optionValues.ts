@@ -26,7 +26,7 @@ const tdxSvnBytes = 16;
 /** Only characters that a certificate's subject and a log line can hold. */
 const namePattern = /^[\x20-\x7e]{1,64}$/;
 
-export function instanceCount(text: string): number {
+export function parseInstanceCount(text: string): number {
   return wholeNumber(text, 0, instanceCountMax);
 }
 
@@ -40,28 +40,28 @@ function wholeNumber(text: string, min: number, max: number): number {
   throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
 }
 
-export function instanceName(name: string, earlier: readonly string[]): readonly string[] {
+export function collectInstanceName(name: string, earlier: readonly string[]): readonly string[] {
   if (/^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$/.test(name)) return [...earlier, name];
   throw new InvalidArgumentError("Expected letters, digits, dots, dashes; 63 at most.");
 }
 
 /** The name of a device or of an operating system image. */
-export function freeName(text: string): string {
+export function parseName(text: string): string {
   if (namePattern.test(text)) return text;
   throw new InvalidArgumentError("Expected 1 to 64 printable ASCII characters.");
 }
 
-export function mode(text: string): number {
+export function parseMode(text: string): number {
   if (/^0?[0-7]{3}$/.test(text)) return Number.parseInt(text, 8);
   throw new InvalidArgumentError("Expected three octal digits, such as 0666.");
 }
 
-export function appId(text: string): Uint8Array {
+export function parseAppId(text: string): Uint8Array {
   return hex(text, appIdBytes);
 }
 
 /** The first bytes are enough: others are 0 on all real machines. */
-export function tdxSvn(text: string): Uint8Array {
+export function parseTdxSvn(text: string): Uint8Array {
   const digits = text.replace(/^0x/, "");
   if (/^(?:[0-9a-fA-F]{2}){3,16}$/.test(digits)) {
     return hexToBytes(digits.padEnd(2 * tdxSvnBytes, "0"));
@@ -69,11 +69,11 @@ export function tdxSvn(text: string): Uint8Array {
   throw new InvalidArgumentError(`Expected 3 to ${tdxSvnBytes} bytes of hex, such as 050102.`);
 }
 
-export function mrtd(text: string): Uint8Array {
+export function parseMrtd(text: string): Uint8Array {
   return hex(text, registerBytes);
 }
 
-export function osImageHash(text: string): Uint8Array {
+export function parseOsImageHash(text: string): Uint8Array {
   return hex(text, hashBytes);
 }
 
@@ -90,7 +90,7 @@ export function agentVersion(text: string): AgentVersion {
 }
 
 /** The text is checked here, so that a bad file is refused like any other bad option. */
-export function gatewayRoute(
+export function collectGatewayRoute(
   text: string,
   earlier: GatewaySettings["routes"],
 ): GatewaySettings["routes"] {
@@ -102,25 +102,23 @@ export function gatewayRoute(
 }
 
 /** The largest one still fits a timer. */
-export function limit(text: string): number {
+export function parseLimit(text: string): number {
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
   throw new InvalidArgumentError("Expected a whole number from 1 to 999999999.");
 }
 
 export function readCompose(path: string): Uint8Array {
-  return fileContent(path, "a JSON object", (raw) => {
+  return parseFile(path, "a JSON object", (raw) => {
     parseCompose(raw);
     return raw;
   });
 }
 
 export function readBootLog(path: string): readonly MeasuredEvent[] {
-  return fileContent(path, "the events of registers 0 to 2", (raw) =>
-    parseBootLog(decodeText(raw)),
-  );
+  return parseFile(path, "the events of registers 0 to 2", (raw) => parseBootLog(decodeText(raw)));
 }
 
-function fileContent<Content>(
+function parseFile<Content>(
   path: string,
   expected: string,
   parse: (raw: Buffer) => Content,
@@ -140,7 +138,7 @@ export type Faults = {
 
 export const noFaults: Faults = { quote: [], collateral: [] };
 
-export function fault(name: string, earlier: Faults): Faults {
+export function collectFault(name: string, earlier: Faults): Faults {
   if (isQuoteFault(name)) return { ...earlier, quote: [...earlier.quote, name] };
   if (isCollateralFault(name)) return { ...earlier, collateral: [...earlier.collateral, name] };
   const names = [...quoteFaultNames, ...collateralFaultNames];

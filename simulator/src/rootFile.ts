@@ -1,4 +1,4 @@
-/** The development root as a file, for verifiers that are to be told to trust it. */
+/** The development root as a file, for verifiers that are configured to trust it. */
 import { randomUUID } from "node:crypto";
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ export function rootFilePath(socketDir: string): string {
  */
 export async function writeRootFile(socketDir: string, pem: string): Promise<void> {
   const path = rootFilePath(socketDir);
-  const present = await readFile(path, "utf8").catch(absent);
+  const present = await readFile(path, "utf8").catch(nullIfMissing);
   if (present === pem) return;
   await makeFolder(socketDir);
   // The name has no process id: containers that share the folder may all have the same one.
@@ -23,7 +23,7 @@ export async function writeRootFile(socketDir: string, pem: string): Promise<voi
   await rename(partial, path);
 }
 
-function absent(error: NodeJS.ErrnoException): null {
+function nullIfMissing(error: NodeJS.ErrnoException): null {
   if (error.code === "ENOENT") return null;
   throw error;
 }

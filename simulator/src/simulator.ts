@@ -1,6 +1,5 @@
 /**
- * All instances of one app, each on its own sockets and, where asked for, its own port; and the
- * service that verifiers of their quotes ask.
+ * Runs all instances of one app, each on its own sockets and optionally its own port, and the PCCS for their quotes.
  */
 
 import { join } from "node:path";
@@ -79,7 +78,7 @@ export async function identify(
 ): Promise<Identity & { readonly attestationRootPem: string }> {
   const { app, instances } = await prepare(settings);
   const attestationRootPem = app.pki.root.pem;
-  return { ...identityOf(settings, app, instances), attestationRootPem };
+  return { ...buildIdentity(settings, app, instances), attestationRootPem };
 }
 
 /**
@@ -94,7 +93,7 @@ export async function startSimulator(
   const { app, instances } = await prepare(settings);
   await writeRootFile(settings.socketDir, app.pki.root.pem);
   const listeners = [
-    ...instances.flatMap((instance, i) => listenersOf(settings, instance, i, logger)),
+    ...instances.flatMap((instance, i) => instanceListeners(settings, instance, i, logger)),
     ...pccsListeners(settings, app, logger),
     ...gatewayListeners(settings),
   ];
@@ -107,7 +106,7 @@ export async function startSimulator(
     await stop();
     throw error;
   }
-  return { identity: identityOf(settings, app, instances), stop };
+  return { identity: buildIdentity(settings, app, instances), stop };
 }
 
 type Prepared = { readonly app: App; readonly instances: readonly Instance[] };
@@ -120,7 +119,7 @@ async function prepare(settings: SimulatorSettings): Promise<Prepared> {
   return { app, instances };
 }
 
-function listenersOf(
+function instanceListeners(
   settings: SimulatorSettings,
   instance: Instance,
   position: number,
@@ -163,7 +162,7 @@ function gatewayListeners({ gateway }: SimulatorSettings): readonly Listener[] {
   }));
 }
 
-function identityOf(
+function buildIdentity(
   settings: SimulatorSettings,
   app: App,
   instances: readonly Instance[],
@@ -174,7 +173,7 @@ function identityOf(
     appId: bytesToHex(app.appId),
     composeHash: bytesToHex(app.composeHash),
     deviceId: bytesToHex(app.pki.device.deviceId),
-    measurements: measurementsOf(settings.image),
+    measurements: computeMeasurements(settings.image),
     attestationRoot: rootFilePath(socketDir),
     pccs: pccs === null ? null : `http://${pccs.host}:${pccs.port}`,
     instances: instances.map(({ name, instanceId }, position) => ({
@@ -187,7 +186,7 @@ function identityOf(
   };
 }
 
-function measurementsOf({ osImageHash, mrtd, bootEvents }: OsImage): Measurements {
+function computeMeasurements({ osImageHash, mrtd, bootEvents }: OsImage): Measurements {
   const register = (index: 0 | 1 | 2): string => bytesToHex(replayRegister(bootEvents, index));
   return {
     osImageHash: bytesToHex(osImageHash),

@@ -29,7 +29,7 @@ async function keysAt(position: number): Promise<number> {
   return Number(((await response.json()) as { readonly count?: string }).count ?? 0);
 }
 
-test("it outlives its leader, and ends without the member that measured", async () => {
+test("a benchmark survives a leader failure, and ends even if the measuring member is lost", async () => {
   const leading = await leaderPosition(cluster);
   const [one, other] = [0, 1, 2].filter((position) => position !== leading) as [number, number];
   const outlived = await begin(one);

@@ -12,7 +12,7 @@ import { writeReport } from "../../scripts/lab/chaos/report/files.ts";
 import { type Run, run } from "../../scripts/lab/chaos/run.ts";
 import { drawSchedule } from "../../scripts/lab/chaos/schedule/schedule.ts";
 import { startProcesses } from "../../scripts/lab/processes/subject.ts";
-import type { Subject } from "../../scripts/lab/subject.ts";
+import type { ClusterUnderTest } from "../../scripts/lab/subject.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 
 const seed = 1;
@@ -25,7 +25,7 @@ describe.each([
   { nodeCount: 5, faults: bearable.filter(({ nodesMin }) => nodesMin > 3) },
 ])("$nodeCount nodes", ({ nodeCount, faults }) => {
   let dataDir: string;
-  let subject: Subject;
+  let subject: ClusterUnderTest;
   let failed = true;
 
   beforeAll(async () => {
@@ -46,7 +46,7 @@ describe.each([
     if (!failed) await rm(dataDir, { recursive: true, force: true });
   });
 
-  test("after each fault the cluster is well again, and clients saw one copy throughout", async () => {
+  test("the cluster recovers from each fault, and the clients' history is linearizable", async () => {
     const durationMs = 0;
     const schedule = drawSchedule({ seed, faults, nodeCount, durationMs, each: true });
     const done = await run({
@@ -78,7 +78,10 @@ function notStruck({ evidence }: Run): readonly string[] {
   return evidence.strikes.filter(({ skipped }) => skipped !== null).map(({ name }) => name);
 }
 
-function missingFrom(faults: readonly Fault[], { lacks }: Subject): readonly string[] {
+function missingFrom(
+  faults: readonly Fault[],
+  { unsupported: lacks }: ClusterUnderTest,
+): readonly string[] {
   return namesOf(faults.filter(({ needs }) => needs.some((ability) => lacks.has(ability))));
 }
 

@@ -10,7 +10,7 @@ import { openPage } from "./browser.ts";
 
 const cluster = useCluster();
 
-test("a leader killed between a command and its answer: it counts once, and the first answer comes", async () => {
+test("a command is applied once and returns its first response if the leader dies before responding", async () => {
   const leader = await leaderPosition(cluster);
   const before = await counterAt(leader).call("GET /counter");
   let lost: unknown = null;
@@ -31,7 +31,7 @@ test("a leader killed between a command and its answer: it counts once, and the 
   await cluster.waitUntilServing(60_000);
 });
 
-test("a watch tells each change once and in order, while its member is killed", async () => {
+test("a watch delivers each change once and in order while its member is killed", async () => {
   const leader = await leaderPosition(cluster);
   const client = flagsAt(leader);
   const names = Array.from({ length: 60 }, (_, at) => `flag-${at}`);
@@ -55,7 +55,7 @@ test("a watch tells each change once and in order, while its member is killed", 
   await cluster.waitUntilServing(60_000);
 });
 
-test("receipts and proofs hold against the contract's roster, each for what it names", async () => {
+test("receipts and proofs verify against the contract's roster, and forged ones do not", async () => {
   const client = clientAt(0);
   const { index, value } = await client.service<typeof counter>().call("POST /increment");
   const { contract } = cluster.deployment;
@@ -70,7 +70,7 @@ test("receipts and proofs hold against the contract's roster, each for what it n
   expect(proven).toMatchObject({ holds: true, proof });
 });
 
-test("web pages of any origin read and watch; those of a member change things as well", async ({
+test("pages of any origin can read and watch, and a member's own pages can also write", async ({
   skip,
 }) => {
   if (noBrowser !== null) return skip(noBrowser);

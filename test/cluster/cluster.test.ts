@@ -44,7 +44,7 @@ test("every node takes an increment, and every node reads them all", async () =>
   for (const position of positions) expect((await read(position)).value).toBe(before.value + 6);
 });
 
-test("a repeated Idempotency-Key gets the first answer, at every node", async () => {
+test("a repeated Idempotency-Key returns the first response at every node", async () => {
   const first = await increment(url(0), { key: "the-same", by: 5 });
   const again = await Promise.all(urls().map((at) => increment(at, { key: "the-same", by: 5 })));
   for (const answer of again) {
@@ -74,7 +74,7 @@ test("after kill -9 of the leader under load nothing is lost and nothing applied
   await catchesUp(leader);
 });
 
-test("the cluster writes on while the chain is stopped, and says why it cannot be read", async () => {
+test("the cluster accepts writes while the chain is stopped, and reports the outage", async () => {
   const before = await read(0);
   await cluster.stopChain();
   const load = startLoad(urls(), 4);

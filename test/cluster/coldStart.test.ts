@@ -14,7 +14,7 @@ const nodeEnvironment = { COLD_START: "majority", ACCEPT_DATA_LOSS: "" };
 const cluster = useCluster({ nodeEnvironment });
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";
 
-test("with COLD_START=majority two of three go on after an outage, and the third rejoins", async () => {
+test("with COLD_START=majority, two of three members resume after an outage, and the third rejoins", async () => {
   const before = await increment(url(2), { by: 7 });
   await Promise.all([0, 1, 2].map((position) => cluster.kill(position, "SIGKILL")));
   await Promise.all([0, 1].map((position) => cluster.restart(position)));

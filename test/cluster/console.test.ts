@@ -5,14 +5,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { main as governance } from "../../scripts/commands/governance/main.ts";
 import { developer } from "../../scripts/contracts/deploymentBook.ts";
 import { developmentGovernanceCreation } from "../../scripts/contracts/governance.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
-import { type OpenLevers, openLevers } from "../../scripts/local/network/levers.ts";
+import {
+  type FaultInjectionHandle,
+  openFaultInjection,
+} from "../../scripts/local/network/levers.ts";
 import { layoutOf } from "../../scripts/target/layout.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { launchBrowser, noBrowser, seriousIn } from "../support/browser.ts";
@@ -26,7 +29,7 @@ const views = [
 ] as const;
 const patience = { timeout: 60_000 };
 let cluster: Cluster;
-let levers: OpenLevers;
+let levers: FaultInjectionHandle;
 let dataDir: string;
 let browser: Browser;
 
@@ -50,7 +53,7 @@ async function open(position: number, hash = "", width = 1_200): Promise<Page> {
 beforeAll(async () => {
   if (noBrowser !== null) return;
   dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  levers = await openLevers(layoutOf(dataDir), (line) => expect.unreachable(line));
+  levers = await openFaultInjection(layoutOf(dataDir), (line) => expect.unreachable(line));
   cluster = await startCluster({
     dataDir,
     nodeCount: 3,
@@ -292,7 +295,7 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
   const page = await browser.newPage({ viewport: { width: 1_200, height: 800 } });
   const { contract } = cluster.deployment;
   const { address } = developmentGovernanceCreation(contract);
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+  const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const chain = ["--rpc", cluster.rpcUrl];
   await page.goto(`${url(0)}/#governance`);
   await page.getByText("Governance is not set up for this cluster.").waitFor();

@@ -72,7 +72,7 @@ const run = (...args: readonly string[]) => runWith({ ETH_RPC_URL: anvil.url }, 
 const runWith = (environment: Readonly<Record<string, string>>, ...args: readonly string[]) =>
   attempt(args, environment);
 
-test("a rehearsal needs neither chain, KMS nor release, and leaves every file to look at", async () => {
+test("a rehearsal needs no chain, KMS or release, and keeps its files for inspection", async () => {
   const dir = join(folder, "tried");
   const none = ["--dir", dir, "--record", join(folder, "none.json")];
   const rehearsed = await runWith({ ETH_RPC_URL: "" }, "deploy", "--rehearse", ...none);
@@ -127,7 +127,7 @@ test("a release becomes three members that serve and pass verification", async (
   expect(looked.stdout).toMatch(/^(?:ok {2}.*\n)+\nAll checks passed\.\n$/);
 });
 
-test("no list gets shorter by what members run; they serve on", async () => {
+test("allowlist entries that members use are not removed, and members keep serving", async () => {
   const other = `0x${"d2".repeat(32)}`;
   const added = await deploy("--dry-run", "--device", other);
   expect(added).toMatchObject({ code: 0, stdout: expect.stringContaining("allowed already") });
@@ -174,7 +174,7 @@ test("a member that lost its disk is replaced by one command", async () => {
   await takesBack(3);
 });
 
-test("a hash that members run is not taken off the list, and a lost folder is made again", async () => {
+test("a compose hash in use is not pruned, and a lost folder is recreated", async () => {
   const early = await deploy("--dry-run", "--prune", "CHECKPOINT_MS=4000");
   expect(early.code).toBe(1);
   expect(early.stderr).toMatch(/^error: node1 .* expected --compose-hash 0x\w{64} as well$/m);
@@ -197,7 +197,7 @@ test("a hash that members run is not taken off the list, and a lost folder is ma
   expect(again).toMatchObject({ code: 0, stdout: "Nothing is missing on the chain.\n" });
 });
 
-test("the doctor says what is ill in one line, and the remedy; with a node's environment as well", async () => {
+test("doctor reports each failed check on one line with a remedy, also in a node's environment", async () => {
   await appendFile(join(deployment, "app-compose.json"), "\n");
   const looked = await run("doctor", "--dir", deployment);
   expect(looked.code).toBe(1);
@@ -215,7 +215,7 @@ test("the doctor says what is ill in one line, and the remedy; with a node's env
   });
 });
 
-test("a member is taken out, cannot come back, and the others serve on", async () => {
+test("a removed member cannot come back, and the others keep serving", async () => {
   const removed = await deploy("--remove", "node3");
   expect(removed).toMatchObject({ code: 0, stderr: "" });
   expect(removed.stdout).toContain("ask for the removal of");

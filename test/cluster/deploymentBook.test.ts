@@ -4,7 +4,7 @@ import { join } from "node:path";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
 import { deploymentBookAbi } from "../../node/src/chain/abi/deploymentBook.abi.ts";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { parseDeploymentBookEvent } from "../../node/src/services/deployments/book.ts";
 import type { ChainEvent } from "../../node/src/services/events/handlers.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
@@ -15,7 +15,7 @@ import { patienceMs } from "../support/patience.ts";
 
 const run = (...args: readonly string[]) => answerOf<Record<string, string>>(args);
 
-test("what the book's owner deploys, scales and removes comes to the members in that order", async () => {
+test("members apply the book owner's deploy, scale and remove calls in order", async () => {
   const place = await freePlace(1);
   const started = await run("start", ...startArgs(place, "--nodes", "1", "--detach"));
   const { deploymentBook: book = "", owner = "", rpcUrl = "" } = started;
@@ -34,7 +34,7 @@ test("what the book's owner deploys, scales and removes comes to the members in 
   expect(await run(...follow)).toEqual({ book, owner });
 
   const image = `shop@sha256:${"4f".repeat(32)}`;
-  const outbox = await openOutbox(rpcEndpoint(rpcUrl, 0, patienceMs), owner);
+  const outbox = await openOutbox(createRpcEndpoint(rpcUrl, 0, patienceMs), owner);
   const call = (name: "deploy" | "setReplicas" | "remove", ...args: unknown[]) => {
     const data = AbiFunction.encodeData(
       AbiFunction.fromAbi(deploymentBookAbi, name),

@@ -6,10 +6,10 @@ import * as AbiFunction from "ox/AbiFunction";
 import { pino } from "pino";
 import { expect, test } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import {
-  checkpointWords,
   createCheckpointSigner,
+  toContractCheckpoint,
 } from "../../node/src/chain/signed/checkpointTypedData.ts";
 import type { Checkpoint } from "../../node/src/consensus/checkpoints/checkpoint.ts";
 import { hash, noHash } from "../../node/src/consensus/state/ids.ts";
@@ -48,7 +48,7 @@ test("a member that signed two roots for one index is revoked and removed", asyn
   await expect.poll(() => waitsFor(2), patience).toMatch(/revoked token \d+/);
 });
 
-test("one and the same root twice proves nothing", async () => {
+test("the same root signed twice is not equivocation", async () => {
   const same = [checkpointWith("11"), checkpointWith("11")] as const;
   await expect(reportFor(1, same)).rejects.toThrow("reverted");
   expect(await slotsAt(0)).toHaveLength(2);
@@ -65,12 +65,12 @@ async function reportFor(position: number, pair: readonly [Checkpoint, Checkpoin
   const sign = createCheckpointSigner({ ...cluster.deployment, contractVersion: 2 }, wallet);
   const [a, b] = pair;
   const data = AbiFunction.encodeData(report, [
-    checkpointWords(a),
+    toContractCheckpoint(a),
     (await sign(a)) as `0x${string}`,
-    checkpointWords(b),
+    toContractCheckpoint(b),
     (await sign(b)) as `0x${string}`,
   ]);
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+  const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const [from] = (await rpc.call("eth_accounts", [])) as readonly string[];
   const transaction = { from, to: contract, data, gas: "0x7a120" };
   const sent = await rpc.call("eth_sendTransaction", [transaction]);

@@ -119,7 +119,7 @@ async function killOne(): Promise<void> {
 }
 
 test(
-  `nodes killed at random moments of a chain that reorganises tell its events as a fresh index does (FUZZ_SEED=${seed})`,
+  `nodes killed at random during reorgs report the same events as a fresh index (FUZZ_SEED=${seed})`,
   async () => {
     for (let killed = 0; killed < kills; ) {
       const ending = new AbortController();

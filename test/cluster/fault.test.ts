@@ -30,7 +30,7 @@ async function expectClockIgnored(url: string, wrongByMs: number): Promise<void>
   expect(entries[0]?.time).toBeGreaterThan(Date.now() + wrongByMs / 2);
 }
 
-test("clones, lies, clocks and links are changed by hand, shown, and healed", async () => {
+test("clone, RPC, clock and link faults can be injected, shown and healed", async () => {
   const { place, fault, refused } = await startedPlace(levers, "--faults");
   const processNames = () =>
     readRecord(layoutOf(place.dataDir).record)?.processes.map(({ name }) => name);
@@ -67,7 +67,7 @@ test("clones, lies, clocks and links are changed by hand, shown, and healed", as
   expect(last.after.every((row) => row.endsWith("serves"))).toBe(true);
 });
 
-test("where a restart must wait for every member, the one that is missing is named", async () => {
+test("a cold start that needs every member reports which one is missing", async () => {
   const bare = await findBasePort(3);
   const { fault, refused } = await startedPlace(bare);
   await fault("kill", "1", "2");

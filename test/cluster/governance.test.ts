@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { main as governanceCommand } from "../../scripts/commands/governance/main.ts";
 import { developer } from "../../scripts/contracts/deploymentBook.ts";
 import { factory } from "../../scripts/contracts/factory.ts";
@@ -36,7 +36,7 @@ async function startGoverned() {
 
 /** Stakes so many tokens that one account decides alone. */
 async function startVoting({ at, rpcUrl }: Awaited<ReturnType<typeof startGoverned>>) {
-  const rpc = rpcEndpoint(rpcUrl, 0, patienceMs);
+  const rpc = createRpcEndpoint(rpcUrl, 0, patienceMs);
   const pass = async (seconds: number) => {
     await rpc.call("evm_increaseTime", [seconds]);
     await rpc.call("evm_mine", []);
@@ -52,7 +52,7 @@ async function startVoting({ at, rpcUrl }: Awaited<ReturnType<typeof startGovern
   return { rpc, pass, act };
 }
 
-test("members follow no governance of another chain, and another one only in place of theirs", async () => {
+test("members refuse another chain's governance, and switch governance only by replacing it", async () => {
   const { local, at, urls, followed, rpcUrl } = await startGoverned();
   const { governance = "", contract = "" } = local;
   const shown = async () => await getJson(`${urls[0]}/api/v1/governance`);
@@ -65,7 +65,7 @@ test("members follow no governance of another chain, and another one only in pla
   );
   await elsewhere.stop();
 
-  const outbox = await openOutbox(rpcEndpoint(rpcUrl, 0, patienceMs), developer);
+  const outbox = await openOutbox(createRpcEndpoint(rpcUrl, 0, patienceMs), developer);
   const founder = `0x${"f0".repeat(20)}`;
   const [token, other] = governanceCreations(contract, founder, pace);
   for (const { data } of [token, other]) {
@@ -81,7 +81,7 @@ test("members follow no governance of another chain, and another one only in pla
   await expect.poll(account, soon).toMatchObject({ balance: "0" });
 });
 
-test("what a vote decides is followed by running members, and shown with who voted", async () => {
+test("running members apply a vote's result, and show who voted", async () => {
   const governed = await startGoverned();
   const { at, urls } = governed;
   const shown =
@@ -129,7 +129,7 @@ test("what a vote decides is followed by running members, and shown with who vot
   await expect.poll(leads, soon).toSatisfy((its) => its !== null && its !== leader);
 });
 
-test("a node joins a cluster whose contract votes own by the proposal that `join` names, and leaves without", async () => {
+test("under governance, a node joins by the proposal that `join` prints, and leaves without one", async () => {
   const governed = await startGoverned();
   const { local, at, urls, followed } = governed;
   const [{ contract = "" }, { staking = "" }] = [local, followed];

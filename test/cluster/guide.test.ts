@@ -27,7 +27,7 @@ function run(command: string): string {
   return execFileSync("bash", ["-ec", script], { cwd: folder, env, encoding: "utf8" });
 }
 
-test("the guide leads from nothing to a service on a cluster", () => {
+test("the guide's steps produce a service on a cluster", () => {
   mkdirSync(folder, { recursive: true });
   const blocks = [...steps.matchAll(/(?:`(\S+)`:\n\n)?```(\w+)\n(.*?)```/gs)];
   let said = "";
@@ -39,7 +39,7 @@ test("the guide leads from nothing to a service on a cluster", () => {
   expect(blocks.filter(([, , language]) => language === "json")).toHaveLength(3);
 });
 
-test("its timer ends a trial after a minute, and starts the effect", () => {
+test("the guide's timer ends a trial after a minute, and starts the effect", () => {
   const program = `
     import { inMemory } from "dstack-cluster/testing";
     import { trials } from "./trials.ts";
@@ -58,7 +58,7 @@ test("its timer ends a trial after a minute, and starts the effect", () => {
   });
 });
 
-test("the service that it builds is, but for its name, the flags that the project has", () => {
+test("the guide's service equals the built-in flags service except for its name", () => {
   const [, built = ""] = /`toggles.ts`:\n\n```ts\n(.*?)```/s.exec(guide) ?? [];
   const own = readFileSync("node/src/services/flags/index.ts", "utf8");
   const [, ...lines] = own.split("\n");

@@ -5,12 +5,12 @@ import { join } from "node:path";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { expect, test } from "vitest";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { signText } from "../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../node/src/framework/memberWord.ts";
-import { wordOnKey } from "../../node/src/services/sealedEnv.ts";
+import { envKeyStatementText } from "../../node/src/services/sealedEnv.ts";
 import { sortedJson } from "../../node/src/services/typedCall.ts";
-import { walletOf } from "../../node/src/tee/own/wallet.ts";
+import { createWallet } from "../../node/src/tee/own/wallet.ts";
 import { main as doctor } from "../../scripts/commands/doctor/main.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import { createAccount, fundOnDevelopmentChain } from "../../scripts/operations/jobs/account.ts";
@@ -42,7 +42,7 @@ const capabilities = { cpu: 16, memoryMb: 16_384, docker: false, wasm: true, net
 const [soon, late] = [200, 3_600];
 const cluster = useCluster();
 
-test("the doctor finds the local cluster well", async () => {
+test("doctor reports the local cluster healthy", async () => {
   const checks = ["local cluster", "contract", ...[1, 2, 3].map((at) => `node${at}: clients`)];
   const look = async () => (await doctor(["--data-dir", cluster.layout.dataDir])).document;
   await expect
@@ -64,7 +64,7 @@ test("a member can be a worker, by its own wallet, and its attestation vouches f
   });
 });
 
-test("a job's variables reach the worker that has it, sealed on all the way", async () => {
+test("a job's variables reach its worker, and stay sealed in transit", async () => {
   const where = {
     cluster: cluster.nodes.map(({ url }) => url),
     rpc: cluster.rpcUrl,
@@ -118,16 +118,16 @@ test("a job's variables reach the worker that has it, sealed on all the way", as
   expect(await market.ask("GET /api/v1/workers/:address", itself)).toMatchObject({ free: false });
 });
 
-test("variables are sealed to no key but one that a member vouches for", async () => {
+test("variables are sealed only to a key that a member has signed", async () => {
   const members = cluster.nodes.map(({ url }) => url);
   const privateKey = `0x${"c1".repeat(32)}`;
   const market = await openMarket({ members, signer: privateKey, contract: null });
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
-  const stranger = walletOf(Buffer.from("5c".repeat(32), "hex"));
+  const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+  const stranger = createWallet(Buffer.from("5c".repeat(32), "hex"));
   const publicKey = "ab".repeat(32);
   const { chainId, contract, address } = market;
   const owner = { chainId, contract, service: "jobs", owner: address } as const;
-  const word = memberWord("jobs", wordOnKey(owner, publicKey));
+  const word = memberWord("jobs", envKeyStatementText(owner, publicKey));
   const answer = { publicKey, signature: signText(stranger, word) };
   await expect(verifyKeyAndSeal(answer, rpc, { TOKEN: "hidden" }, owner)).rejects.toThrow(
     `expected the signature of a member of ${market.contract}, got ${stranger.address}'s`,
@@ -136,7 +136,7 @@ test("variables are sealed to no key but one that a member vouches for", async (
 
 testWorkflows(cluster);
 
-test("in whichever state a job is left, it ends elsewhere or is refunded, and the contract settles it by proof", async () => {
+test("a job abandoned in any state is finished elsewhere or refunded, and settled by proof", async () => {
   const { ann, bob, creator, chain, post, settle } = await openScene();
   const fences = new Map<string, number>();
 
@@ -193,7 +193,7 @@ test("in whichever state a job is left, it ends elsewhere or is refunded, and th
   expect(await chain.balanceOfBook()).toBe(0n);
 });
 
-test("with permissions on, who has none can have a job done, and call it off", async () => {
+test("with permissions on, a user without any can still post and cancel a job", async () => {
   const [member = "", ...others] = cluster.nodes.map(({ url }) => url);
   const where = {
     cluster: [member, ...others],
@@ -252,7 +252,7 @@ async function openScene() {
   const open = (byte: string) =>
     openMarket({ members, signer: `0x${byte.repeat(32)}`, contract: null });
   const [ann, bob, creator] = [await open("a1"), await open("b0"), await open("c1")];
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+  const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const account = createAccount(`0x${"c1".repeat(32)}`, rpc);
   const { jobBook: book } = computeJobAddresses(creator.contract);
   await fundOnDevelopmentChain(account, rpc);

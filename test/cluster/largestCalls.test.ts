@@ -24,7 +24,7 @@ const folder = sharedFolder();
 const cluster = useCluster({ adaptNode: watchingPauses(folder) });
 
 test(
-  "no call within the limits costs the leader its place, or leaves others without an answer",
+  "no request within the limits deposes the leader or starves other clients",
   async () => {
     const watch = await watchCluster(cluster, folder);
     let until = Number.POSITIVE_INFINITY;

@@ -5,7 +5,7 @@
 
 import { keccak256 } from "viem";
 import { afterAll, expect, test } from "vitest";
-import { rpcUrlOf } from "../../scripts/target/addresses.ts";
+import { localRpcUrl } from "../../scripts/target/addresses.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { rpc } from "../support/anvil.ts";
 import { getJson, increment } from "../support/clients.ts";
@@ -13,7 +13,7 @@ import { leaderPosition, useCluster } from "../support/cluster.ts";
 import { startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
 
 const basePort = await findBasePort(3);
-const proxy = await startRpcProxy(rpcUrlOf(basePort));
+const proxy = await startRpcProxy(localRpcUrl(basePort));
 afterAll(() => proxy.stop());
 const cluster = useCluster({
   basePort,
@@ -30,7 +30,7 @@ const losing: Tamper = async ({ method, params }, answer) => {
   return JSON.stringify({ jsonrpc: "2.0", id: 1, result: hash });
 };
 
-test("after eight seconds of lost transactions a leader is there within seconds, for little money", async () => {
+test("a leader is elected quickly and cheaply after eight seconds of lost transactions", async () => {
   const leading = await leaderPosition(cluster);
   const survivors = cluster.nodes.filter((_, position) => position !== leading);
   const wallets = await Promise.all(survivors.map(({ url }) => walletAt(url)));

@@ -3,7 +3,7 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, onTestFinished, test } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../scripts/contracts/membership.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
@@ -83,7 +83,7 @@ async function agreeOnMembers(cluster: Cluster): Promise<void> {
 
 async function revokeTokenOf(cluster: Cluster, position: number): Promise<void> {
   const { rpcUrl, deployment, layout } = cluster;
-  const rpc = rpcEndpoint(rpcUrl, 0, patienceMs);
+  const rpc = createRpcEndpoint(rpcUrl, 0, patienceMs);
   const { nodes = [] } = readRecord(layout.record) ?? {};
   const { contract } = deployment;
   const { tokenId } = await membershipReader(rpc, contract).node(nodes[position]?.wallet ?? "");
@@ -122,7 +122,7 @@ async function goesOnWithTheseMembers(
   }
 }
 
-test("under load it grows to five and shrinks by two, the leader one of them, and loses nothing", async () => {
+test("a cluster under load grows to five, drops two members including the leader, and loses nothing", async () => {
   const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 3 });
   // Clients also try nodes that have left. Those do not answer.
@@ -155,7 +155,7 @@ test("under load it grows to five and shrinks by two, the leader one of them, an
   await goesOnWithTheseMembers(dataDir, remaining, value);
 });
 
-test("a member that is dead for long is removed, and comes back as a new one", async () => {
+test("a member that is down for long is removed, and comes back as a new member", async () => {
   const cluster = await start(temporaryFolder(), {
     nodeCount: 3,
     nodeEnvironment: { REMOVE_AFTER_MS: "10000" },
@@ -179,14 +179,14 @@ test("a member that is dead for long is removed, and comes back as a new one", a
   expect((await increment(urlOf(cluster, 2))).value).toBe(3);
 });
 
-test("a leave that would cost the others their quorum waits until it no longer does", async () => {
+test("a leave waits until the remaining members have a quorum", async () => {
   const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 3, nodeEnvironment });
   await cluster.kill(1, "SIGKILL");
   const lines: string[] = [];
   const tell = (line: string) => lines.push(line);
 
-  const tooEarly = cluster.leave(2, { tell, timeoutMs: 3_000 });
+  const tooEarly = cluster.leave(2, { onProgress: tell, timeoutMs: 3_000 });
 
   await expect(tooEarly).rejects.toThrow(/a quorum without it is live, 2 of 2; not live: node2/);
   await expect(tooEarly).rejects.toThrow("the request stands on the chain");
@@ -202,22 +202,22 @@ test("a leave that would cost the others their quorum waits until it no longer d
   await goesOnWithTheseMembers(dataDir, [0, 1], 1);
 });
 
-test("a node that ends before it is a member returns its token, and the next one gets its own", async () => {
+test("a node that exits before joining returns its token, and the next node gets its own", async () => {
   const cluster = await start(temporaryFolder(), { nodeCount: 1, nodeEnvironment });
   const tell = (line: string) => {
     if (line.includes("started at")) void cluster.kill(1, "SIGKILL");
   };
-  await expect(cluster.join({ tell })).rejects.toThrow("node2");
+  await expect(cluster.join({ onProgress: tell })).rejects.toThrow("node2");
   expect(cluster.positions()).toEqual([0]);
 
   expect(await cluster.join()).toBe(2);
   const { rpcUrl, deployment } = cluster;
-  const reader = membershipReader(rpcEndpoint(rpcUrl, 0, patienceMs), deployment.contract);
+  const reader = membershipReader(createRpcEndpoint(rpcUrl, 0, patienceMs), deployment.contract);
   expect(await reader.tokenCount()).toBe(3n);
   expect(await reader.spareTokens(await reader.owner(), 3)).toEqual([2n]);
 });
 
-test("a departure under way goes on at the next start", async () => {
+test("an unfinished leave resumes at the next start", async () => {
   const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 2, nodeEnvironment });
   await increment(urlOf(cluster, 1));
@@ -234,7 +234,7 @@ test("a departure under way goes on at the next start", async () => {
   await expect(again.leave(1)).rejects.toThrow("node2 is the last member");
 });
 
-test("a stop in the middle of a departure costs the others nothing", async () => {
+test("stopping the cluster during a leave does not harm the other members", async () => {
   const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 3 });
   const leaving = cluster.leave(2).catch(() => undefined);

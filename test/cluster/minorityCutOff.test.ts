@@ -7,10 +7,13 @@
  */
 
 import { afterAll, expect, test } from "vitest";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { becomes } from "../../scripts/lib/wait.ts";
-import { headOf } from "../../scripts/local/chain/blocks.ts";
-import { type OpenLevers, openLevers } from "../../scripts/local/network/levers.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { pollUntil } from "../../scripts/lib/wait.ts";
+import { fetchBlockNumber } from "../../scripts/local/chain/blocks.ts";
+import {
+  type FaultInjectionHandle,
+  openFaultInjection,
+} from "../../scripts/local/network/levers.ts";
 import { layoutOf } from "../../scripts/target/layout.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
@@ -21,11 +24,11 @@ const servedWithinMs = 60_000;
 /** Each of the two cut-off members may be named once more, in vain. */
 const mandatesMax = 3;
 
-let levers: OpenLevers;
+let levers: FaultInjectionHandle;
 
 afterAll(() => levers?.close());
 const cluster = useCluster(async (dataDir) => {
-  levers = await openLevers(layoutOf(dataDir), () => undefined);
+  levers = await openFaultInjection(layoutOf(dataDir), () => undefined);
   return { nodeCount: 5, blockTimeSeconds: 2, ...levers };
 });
 
@@ -42,7 +45,7 @@ test.for([
   const cutMs = performance.now();
   await levers.levers.pull({ kind: "partition", numbers, oneWay: cut.oneWay });
   const served = await Promise.all(
-    rest.map((position) => becomes(() => writes(position), servedWithinMs)),
+    rest.map((position) => pollUntil(() => writes(position), servedWithinMs)),
   );
   const seconds = ((performance.now() - cutMs) / 1_000).toFixed(1);
   const mandates = (await mandateAt(rest)) - before;
@@ -55,13 +58,13 @@ test.for([
 /** Earlier votes may still be on their way to the chain, so this waits until the leader has stayed for two blocks. */
 async function untilCalm(): Promise<void> {
   const all = cluster.positions();
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+  const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   for (let last = -1; ; ) {
     await cluster.waitUntilServing(servedWithinMs);
-    const [mandate, head] = [await mandateAt(all), await headOf(rpc)];
+    const [mandate, head] = [await mandateAt(all), await fetchBlockNumber(rpc)];
     if (mandate === last) return;
     last = mandate;
-    await becomes(async () => (await headOf(rpc)) >= head + 2, servedWithinMs);
+    await pollUntil(async () => (await fetchBlockNumber(rpc)) >= head + 2, servedWithinMs);
   }
 }
 

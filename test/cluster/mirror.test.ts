@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { addressOf, signCall } from "../../node/src/services/signed.ts";
+import { signCall, signerAddress } from "../../node/src/services/signed.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
@@ -107,7 +107,7 @@ const untilMirrored = () =>
     }, patience)
     .toBe("the same");
 
-test("without its database a cluster does all else, and the database gets what it missed", async () => {
+test("a cluster works without its mirror database, which catches up later", async () => {
   await registerWorker("a1");
   // Deadlines need the chain's time, and members read it only once there is a worker.
   const chainTime = async () =>
@@ -118,11 +118,11 @@ test("without its database a cluster does all else, and the database gets what i
   await untilMirrored();
   const { jobs, workers, events } = await inDatabase();
   expect(jobs).toHaveLength(3);
-  expect(workers).toEqual([`${addressOf(`0x${"a1".repeat(32)}`)} 500`]);
+  expect(workers).toEqual([`${signerAddress(`0x${"a1".repeat(32)}`)} 500`]);
   expect(events).not.toEqual([]);
 });
 
-test("a database thrown away in the middle, and a killed leader, leave no gap and no doubles", async () => {
+test("the mirror has no gaps or duplicates after a wiped database and a killed leader", async () => {
   await createJobs(2);
   await server.throwAway();
   await createJobs(2);
@@ -141,6 +141,8 @@ test("a database thrown away in the middle, and a killed leader, leave no gap an
 
 test("no log has the database's password", async () => {
   const logs = await Promise.all(cluster.nodes.map(({ logFile }) => readFile(logFile, "utf8")));
-  expect(logs.join()).toContain("the database of DATABASE_URL has to wait");
+  expect(logs.join()).toContain(
+    "copying to the database of DATABASE_URL failed, and will be retried",
+  );
   expect(logs.join()).not.toContain("hunter2");
 });

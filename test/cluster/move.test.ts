@@ -140,7 +140,7 @@ test("a move in the wrong direction is refused", async () => {
   await next.ask("kv/deleterange", { key: btoa("in use") });
 });
 
-test("a move tells of secrets that change, and of a governance that no member follows", async () => {
+test("a move warns of changed secrets, and of a governance that no member follows", async () => {
   expect(await move("--dry-run")).toMatchObject({
     notes: saying("other secrets and wallets", "do not follow its governance"),
   });
@@ -177,7 +177,7 @@ test("nothing is copied while a reward is unpaid, or a proposal concerns the old
   await expect.poll(() => move("--dry-run")).toMatchObject({ exitCode: 0, state: "ready" });
 });
 
-test("keys that permissions protect go to no cluster without permissions", async () => {
+test("keys protected by permissions are not copied to a cluster without permissions", async () => {
   await old.increment(7, null);
   await fetch(`${oldUrl}/flags/dark`, {
     method: "PUT",
@@ -204,7 +204,7 @@ test("keys that permissions protect go to no cluster without permissions", async
   vi.stubEnv("TO_TOKEN", String(token));
 });
 
-test("a move goes on after an interruption at any write, and notices writes to the old cluster", async () => {
+test("a move resumes after an interruption at any write, and detects writes to the old cluster", async () => {
   await put(old, "gone", "soon");
   let interruptions = 0;
   const interrupt = async () => {
@@ -262,7 +262,7 @@ test("the new cluster has the counter, the flags, the users' rights and the stak
   anna.close();
 });
 
-test("a move is done once the new contract has the workloads, and belongs to the votes", async () => {
+test("a move is complete once the new contract has the workloads and is owned by governance", async () => {
   expect(await move()).toMatchObject({
     exitCode: 1,
     toDo: [
@@ -291,7 +291,7 @@ test("a move is done once the new contract has the workloads, and belongs to the
   expect(await move()).toMatchObject({ exitCode: 0, state: "copied", toDo: [] });
 });
 
-test("later runs still tell of merged users, extra rights, and contracts to follow", async () => {
+test("later runs still report merged users, extra rights, and contracts to follow", async () => {
   await next.ask("auth/role/add", { name: "extra" });
   const { token } = await next.ask("auth/authenticate", { name: "root", password: passwords.next });
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };

@@ -3,7 +3,7 @@
 import * as AbiEvent from "ox/AbiEvent";
 import { expect, test } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { Command } from "../../scripts/lib/child.ts";
 import { findBasePort, nodePortsOf } from "../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, type Status } from "../support/clients.ts";
@@ -27,7 +27,7 @@ const cluster = useCluster({
 
 const urlOf = (position: number): string => cluster.nodes[position]?.url ?? "";
 const ask = (method: string, ...params: readonly unknown[]) =>
-  rpcEndpoint(cluster.rpcUrl, 0, patienceMs).call(method, params);
+  createRpcEndpoint(cluster.rpcUrl, 0, patienceMs).call(method, params);
 const isServing = async (url: string) => (await fetch(`${url}/health`).catch(() => null))?.ok;
 
 async function restartThird(environment: Readonly<Record<string, string>>): Promise<void> {
@@ -58,7 +58,7 @@ async function nextBlock(): Promise<string> {
   return `0x${(Number(await ask("eth_blockNumber")) + 1).toString(16)}`;
 }
 
-test("a restart at the addresses of before tells the contract of the boot, and of nothing else", async () => {
+test("a restart at the same addresses announces only the boot to the contract", async () => {
   const from = await nextBlock();
   await restartThird({});
   await cluster.waitUntilServing(60_000);
@@ -104,7 +104,7 @@ test("a member that is killed and comes back with other ports serves again, and 
   await cluster.waitUntilServing(60_000, [first, 1]);
 });
 
-test("who cannot pay for telling of an address serves by the one before, and says what it lacks", async () => {
+test("a member that cannot pay to update its address serves at the old one, and reports the lack of gas", async () => {
   const { ENDPOINT: endpoint = "", PEER_ENDPOINT: peerEndpoint = "" } = overrides;
   const rows = await getJson<readonly Row[]>(`${urlOf(first)}/members`);
   const wallet = rows.find((row) => row.endpoint === endpoint)?.wallet;

@@ -22,7 +22,7 @@ const urls = () => cluster.nodes.map(({ url }) => url);
 const writes = () =>
   urls().map((url) => ({ url: `${url}/increment`, method: "POST" as const, body: null }));
 
-test("at five times its capacity the cluster refuses, counts each write once, and stays in touch", async () => {
+test("the cluster sheds load at five times its capacity, applies each write once, and stays connected", async () => {
   const capacity = await closedLoop({ targets: writes(), connections: 96, seconds: 3 });
   const [before, termBefore] = [await counter(), await term()];
   const watching = watch();
@@ -55,7 +55,7 @@ test("at five times its capacity the cluster refuses, counts each write once, an
   expect(most.writesUnderWay).toBeLessThanOrEqual(writesAllowedMax);
 });
 
-test("afterwards it serves as before", async () => {
+test("the cluster serves normally after an overload", async () => {
   const after = await closedLoop({ targets: writes(), connections: 8, seconds: 1 });
   expect(after.perSecond).toBeGreaterThan(0);
   expect(after.failed).toBe(0);

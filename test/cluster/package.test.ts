@@ -56,7 +56,7 @@ beforeAll(async () => {
 }, installMs);
 
 test.each(versions)(
-  "with Node.js %s a cluster starts and counts, and has a service of one's own",
+  "the package starts a cluster with a custom service on Node.js %s",
   async (version) => {
     const env = {
       ...(await environmentWith(version)),

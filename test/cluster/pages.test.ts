@@ -21,7 +21,7 @@ const examples = [
 
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;
 
-test.skipIf(!hasEtcdctl)("examples in the pages do on a cluster what they promise", async () => {
+test.skipIf(!hasEtcdctl)("the docs' examples work on a cluster as described", async () => {
   const basePort = await findBasePort(3);
   const { place, fault } = await startedPlace(basePort);
   const folder = join(place.dataDir, "typed");

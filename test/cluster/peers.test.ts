@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { PeerStatus } from "../../node/src/runtime/nodeApi.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
-import { openLevers } from "../../scripts/local/network/levers.ts";
+import { openFaultInjection } from "../../scripts/local/network/levers.ts";
 import { layoutOf } from "../../scripts/target/layout.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { getJson } from "../support/clients.ts";
@@ -13,9 +13,9 @@ const patience = { timeout: 60_000 };
 const up = { connected: true, roundTripMs: expect.any(Number), lastHeardMs: expect.any(Number) };
 const gone = { connected: false, roundTripMs: null, lastHeardMs: expect.any(Number) };
 
-test("a member that is cut off shows as not connected, with the age of its last word, until it is healed", async () => {
+test("a partitioned member shows as disconnected, with the age of its last message, until it is healed", async () => {
   const dataDir = temporaryFolder();
-  const levers = await openLevers(layoutOf(dataDir), (line) => expect.unreachable(line));
+  const levers = await openFaultInjection(layoutOf(dataDir), (line) => expect.unreachable(line));
   onTestFinished(() => levers.close());
   const basePort = await findBasePort(3);
   const cluster = await startCluster({ dataDir, nodeCount: 3, basePort, ...levers });

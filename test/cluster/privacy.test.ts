@@ -16,7 +16,7 @@ import {
   keyStatementText,
 } from "../../node/src/services/privacy/keyStatement.ts";
 import { openEnclave } from "../../node/src/tee/own/enclave.ts";
-import { walletOf } from "../../node/src/tee/own/wallet.ts";
+import { createWallet } from "../../node/src/tee/own/wallet.ts";
 import { checkKeysBy } from "../../scripts/commands/receipt/library.ts";
 import { attestationRoot, guestSocket } from "../../scripts/target/layout.ts";
 import { pccsPortOf } from "../../scripts/target/ports.ts";
@@ -100,7 +100,7 @@ test("a command is relayed by one member and answered by another, and counted at
   });
 });
 
-test("the relay's process never has the path, nor the other one the client's address", async ({
+test("the relay's memory never has the path, and the gateway's never has the client's address", async ({
   skip,
 }) => {
   const pidOf = (url: string) =>
@@ -135,14 +135,14 @@ function checkOfKeys() {
   return checkKeysBy({ rpc: cluster.rpcUrl, contract: cluster.deployment.contract, root, pccs });
 }
 
-test("by the wrong root no member can be asked, and a call says so without waiting", async () => {
+test("a call fails immediately if no member verifies under the given root", async () => {
   const check = checkKeysBy({ rpc: cluster.rpcUrl, contract: cluster.deployment.contract });
   const options = { oblivious: { check }, timeoutMs: 86_400_000 };
   const call = clientSeenBy([], options).service<typeof counter>().call("GET /counter");
   await expect(call).rejects.toThrow(/^no member can be asked: .*chain of trust/);
 });
 
-test("keys that members signed and their machines quote are enough where nobody else bears witness", async () => {
+test("signed and quoted keys are accepted without another witness", async () => {
   const seen: Seen[] = [];
   const check = checkOfKeys();
   const client = clientSeenBy(seen, { oblivious: { check } }).service<typeof counter>();
@@ -150,7 +150,7 @@ test("keys that members signed and their machines quote are enough where nobody 
   expect(new Set(seen.filter(({ path }) => path !== "/members").map(({ to }) => to)).size).toBe(1);
 });
 
-test("a relay that gives a key of its own in a member's place is found out", async () => {
+test("a relay that substitutes its own key for a member's is detected", async () => {
   const check = checkOfKeys();
   const [relay = "", other = ""] = cluster.nodes.map(({ url }) => url);
   const { keys } = await keysAt(relay);
@@ -169,7 +169,7 @@ test("a relay that gives a key of its own in a member's place is found out", asy
     const word = keyStatementText({ chainId, contract: contract.toLowerCase(), member, config });
     return { ...its, member, config, signature: signText(wallet, memberWord("privacy", word)) };
   };
-  const stranger = walletOf(randomBytes(32));
+  const stranger = createWallet(randomBytes(32));
   const foreign = signedBy(stranger, stranger.address);
   await expect(check(foreign, relay)).rejects.toThrow("the contract lists no such member");
   // Even with a stolen wallet, nobody has a machine that vouches for another key.
@@ -204,7 +204,7 @@ test("the example of the documentation runs as it is written", async () => {
   expect(printed.match(/\bvalue: \d+/g)).toHaveLength(2);
 });
 
-test("without one of three members, those whose keys are checked relay for one another", async () => {
+test("two of three members relay for each other if the client verifies their keys", async () => {
   const { url = "" } = cluster.nodes[2] ?? {};
   const seen: Seen[] = [];
   const checking = clientSeenBy(seen, { oblivious: { check: checkOfKeys() } });

@@ -13,6 +13,6 @@ registerHooks({
 });
 await import("./receipts.test.ts");
 
-test("all of this ran with a contract of version 1", () => {
+test("these tests ran against a contract of version 1", () => {
   expect(created).toEqual(["e48c7c7e"]);
 });

@@ -7,7 +7,7 @@ import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { jobBookAbi } from "../../node/src/chain/abi/jobBook.abi.ts";
 import { reputationBookAbi } from "../../node/src/chain/abi/reputationBook.abi.ts";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import { createAccount, fundOnDevelopmentChain } from "../../scripts/operations/jobs/account.ts";
 import { bookEvents } from "../../scripts/operations/jobs/book.ts";
@@ -45,8 +45,8 @@ type Worker = { readonly active: boolean; readonly capabilities: object };
 const shown = ({ address }: Market) =>
   creator.ask<Worker>("GET /api/v1/workers/:address", { params: { address } });
 
-test("a worker that registers on the chain is known to the cluster, and present once it is heard", async () => {
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+test("a worker registered on the chain is listed, and becomes active once it contacts the cluster", async () => {
+  const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const { jobBook } = computeJobAddresses(ann.contract);
   const source = { address: jobBook, events: bookEvents, startBlock: 0 };
   const params = { name: "jobbook" };
@@ -158,12 +158,12 @@ async function untilWritten(created: ReputationBook): Promise<void> {
   expect(await inBook(created)).toEqual(expected);
 }
 
-test("each job is counted by exactly one transaction, though leaders die before they note it", async () => {
+test("each job is counted by exactly one transaction, even if leaders die before recording it", async () => {
   const shared = await createJob(null);
   await attempt(ann, shared, null);
   await attempt(bob, shared, 95);
   await attempt(ann, await createJob(ann), 80);
-  const rpc = rpcEndpoint(second.url, 0, patienceMs);
+  const rpc = createRpcEndpoint(second.url, 0, patienceMs);
   const account = createAccount(keyOf("c1"), rpc);
   await fundOnDevelopmentChain(account, rpc);
   const created = await createReputationBook({ market: creator, account, rpc });

@@ -18,7 +18,7 @@ type Anchored = Status & {
   readonly waitingFor?: string;
 };
 
-test("a rollback of all disks behind the last anchor is refused, and one good disk mends it", async () => {
+test("a rollback of all disks behind the last anchor is refused, and one current disk fixes it", async () => {
   await increment(url(0), { by: 5 });
   await killAll();
   for (const position of positions) await cp(disk(position), copy("old", position), recursive);

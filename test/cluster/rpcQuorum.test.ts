@@ -5,7 +5,7 @@
 
 import { readFile } from "node:fs/promises";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
-import { rpcUrlOf } from "../../scripts/target/addresses.ts";
+import { localRpcUrl } from "../../scripts/target/addresses.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, type Status, startLoad } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
@@ -20,7 +20,7 @@ const patience = { timeout: 60_000, interval: 100 };
 /** node3 has its own endpoints; the others use the chain's. */
 const own = 2;
 
-const proxies = await Promise.all([0, 1, 2].map(() => startRpcProxy(rpcUrlOf(basePort))));
+const proxies = await Promise.all([0, 1, 2].map(() => startRpcProxy(localRpcUrl(basePort))));
 /** The environment of node3 at its next start. */
 let environment: Readonly<Record<string, string>> = {
   RPC_URLS: proxies.map((proxy) => proxy.url).join(","),
@@ -86,7 +86,7 @@ function withoutOne(said: ClusterSaid): ClusterSaid {
   return { ...said, members: said.members.filter((member) => member !== gone) };
 }
 
-test.each(lies)("an endpoint that tells of $about is outvoted, and named", async ({ lie }) => {
+test.each(lies)("an endpoint that reports $about is outvoted and identified", async ({ lie }) => {
   const before = await statusOf(0);
   await tamper([0], forging(lie));
 
@@ -103,7 +103,7 @@ test.each(lies)("an endpoint that tells of $about is outvoted, and named", async
   await expect.poll(disagreeing, patience).toEqual([]);
 });
 
-test("an endpoint that stays behind does not keep the node from following the next leader", async () => {
+test("a lagging endpoint does not keep the node from following the next leader", async () => {
   const before = await statusOf(0);
   await tamper([1], await freezing(cluster.rpcUrl));
   expect(await disagreeing()).toEqual([]);
@@ -116,7 +116,7 @@ test("an endpoint that stays behind does not keep the node from following the ne
   expect(term).toBeGreaterThan(before.term);
 });
 
-test("where two of three endpoints lie, nobody else follows, and nothing acknowledged is lost", async () => {
+test("a node with two lying endpoints of three misleads no other member, and no acknowledged write is lost", async () => {
   const start = await increment(url(0));
   const load = startLoad([url(0), url(1)], 4);
   const { slot } = (await statusOf(own)).node;
@@ -141,7 +141,7 @@ test("where two of three endpoints lie, nobody else follows, and nothing acknowl
   await expect.poll(valueAt, patience).toBe(start.value + acknowledged.length);
 });
 
-test("a node that believes its only endpoint is fooled alone, and commits nothing", async () => {
+test("a node whose only endpoint lies is the only one misled, and commits nothing", async () => {
   environment = { RPC_URLS: urlOf(0), RPC_QUORUM: "1" };
   await restart(own);
   const start = await increment(url(own));

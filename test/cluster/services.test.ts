@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { Command } from "../../scripts/lib/child.ts";
 import { getJson, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
@@ -40,7 +40,7 @@ async function send(method: string, path: string, body?: unknown): Promise<Respo
   }
 }
 
-test("while members take a new version of a service one by one, no request is refused", async () => {
+test("no request is refused during a rolling update of a service", async () => {
   const refused: string[] = [];
   let [written, isDone] = [0, false];
   async function client(name: string): Promise<void> {
@@ -71,9 +71,9 @@ test("while members take a new version of a service one by one, no request is re
 const kills = readWholeNumber("KILLS", 4);
 
 test(
-  "leaders that die between sending a transaction and noting it send each exactly once",
+  "each transaction is sent exactly once, even if leaders die before recording it",
   async () => {
-    const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+    const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
     const paid = async () =>
       (await (await send("GET", "/paid")).json()) as { wallet?: string; paid: number };
     await send("POST", "/tell");
@@ -102,7 +102,7 @@ test(
 );
 
 // Must be the last test, because its duties are retried for ever.
-test("what does not end is its caller's 500, and its nodes serve on", async () => {
+test("a handler that never returns gives its caller a 500, and the nodes keep serving", async () => {
   const statuses = () =>
     Promise.all(cluster.nodes.map(({ url }) => getJson<Status>(`${url}/status`)));
   const boots = async () => (await statuses()).map(({ node }) => node.bootKey);

@@ -87,7 +87,7 @@ test("every member passes every check, under the root that the caller trusts", a
 
 const contract = () => cluster.deployment.contract.toLowerCase();
 
-test("the command prints a line a member, and ends with 0", async () => {
+test("the command prints one line per member, and exits with 0", async () => {
   const { stdout: output } = await succeed([
     "verify",
     contract(),
@@ -101,7 +101,7 @@ test("the command prints a line a member, and ends with 0", async () => {
   expect(output).toMatch(/\nVerified: all 3 members pass\.\n$/);
 });
 
-test("under Intel's root, the default, nothing simulated passes; it says whose root it is", async () => {
+test("simulated quotes fail under Intel's default root, and the output names their root", async () => {
   const { code, output } = await run(url(0), "--data-dir", dataDir);
   expect(code).toBe(1);
   expect(output.match(/^ {2}chain of trust +FAIL +expected a quote that "Intel/gm)).toHaveLength(3);
@@ -109,7 +109,7 @@ test("under Intel's root, the default, nothing simulated passes; it says whose r
   expect(output).toMatch(/\nNOT verified: 0 of 3 members pass; /);
 });
 
-test("without a data directory it needs a chain, a root's file, and says what is not pinned", async () => {
+test("verify without a data directory needs a chain and a root file, and reports an unpinned contract", async () => {
   const record = readRecord(cluster.layout.record);
   const root = attestationRoot(record?.socketDir ?? "");
   const elsewhere = ["--data-dir", join(dataDir, "none"), "--rpc", cluster.rpcUrl, "--root", root];
@@ -127,7 +127,7 @@ test("without a data directory it needs a chain, a root's file, and says what is
   expect(wrong.complaint).toMatch(/is not the membership contract: no code lies there/);
 });
 
-test("a node asked for at a URL that the contract does not list is checked there as well", async () => {
+test("a node given by a URL that the contract does not list is also checked at that URL", async () => {
   const document = await verify(third);
   expect(document.verified).toBe(true);
   expect(document.given).toMatchObject({ endpoint: third, passes: true });
@@ -141,7 +141,7 @@ test("a member that serves another's attestation fails", async () => {
   );
 });
 
-test("a member that serves an attestation from before fails at the nonce alone", async () => {
+test("a member that replays an old attestation fails only the nonce check", async () => {
   let first: object | null = null;
   proxy.lie(async (path, ask) => {
     if (!path.startsWith("/attestation")) return null;
@@ -177,7 +177,7 @@ test("a member that shows no checkpoints, or others' as its own, fails", async (
   expect(new Set(await failuresAtProxy())).toEqual(new Set(["log root", "checkpoint signature"]));
 });
 
-test("collateral that a member doctored is of no use, and others' takes its place", async () => {
+test("tampered collateral from a member is ignored in favour of the others'", async () => {
   proxy.lie(async (path, ask) => {
     if (!path.startsWith("/attestation")) return null;
     const answer = (await ask()) as { collateral: { tcbInfo: string } };
@@ -189,7 +189,7 @@ test("collateral that a member doctored is of no use, and others' takes its plac
   expect((await verify(url(0), "--pccs", service)).verified).toBe(true);
 });
 
-test("a member that is down fails, and may be spared by who is content with a quorum", async () => {
+test("a member that is down fails, and --quorum tolerates that", async () => {
   proxy.cut(true);
   expect(await failuresAtProxy()).toEqual(["attestation"]);
   const { code, output } = await run(
@@ -202,7 +202,7 @@ test("a member that is down fails, and may be spared by who is content with a qu
   );
 });
 
-test("a member whose answer cannot be judged costs itself its verdict, and no other", async () => {
+test("an error while checking one member fails only that member", async () => {
   const endpoint = await startRpcProxy(cluster.rpcUrl);
   // Like go-ethereum, which returns this error where others say that there is no such block.
   const error = { code: -32_602, message: "block number larger than int64" };
@@ -224,7 +224,7 @@ test("a member whose answer cannot be judged costs itself its verdict, and no ot
   }
 });
 
-test("what the caller expects counts beside the contract's lists", async () => {
+test("the caller's compose hashes are checked in addition to the contract's", async () => {
   const document = await verify(url(0), "--compose-hash", "12".repeat(32));
   expect(document.members.map(failuresOf)).toEqual(
     document.members.map(() => ["compose hash, by caller"]),
@@ -233,7 +233,7 @@ test("what the caller expects counts beside the contract's lists", async () => {
   expect((await verify(url(0), "--compose-hash", `0x${actual}`)).verified).toBe(true);
 });
 
-test("endpoints of the chain that disagree are no basis for a verdict", async () => {
+test("RPC endpoints that disagree give no verdict", async () => {
   const liar = await startRpcProxy(cluster.rpcUrl);
   try {
     liar.tamper(async ({ method }, answer) =>
@@ -248,7 +248,7 @@ test("endpoints of the chain that disagree are no basis for a verdict", async ()
   }
 });
 
-test("a member that restarted is known by the log's entry that names its new boot", async () => {
+test("a restarted member is verified by the log entry that names its new boot", async () => {
   await cluster.kill(1, "SIGKILL");
   await cluster.restart(1);
   await cluster.waitUntilServing(90_000);

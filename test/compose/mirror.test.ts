@@ -29,7 +29,7 @@ test.each(nodes)("%s gets the URL and the password of a database that it reaches
   expect(shared).toEqual(["back"]);
 });
 
-test("the database is published to this machine alone, and keeps its data in a volume", () => {
+test("the database is published only on localhost, and keeps its data in a volume", () => {
   const { ports, volumes, environment } = overlay.mirror;
   expect(ports).toEqual(["127.0.0.1:5440:5432"]);
   expect(environment.PGDATA).toMatch(new RegExp(`^${volumes[0].split(":")[1]}/`));

@@ -28,7 +28,7 @@ const queries = boardSchema
   .parse(JSON.parse(read("board.json")))
   .panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
 
-test("every alert and every panel asks for metrics that a node prints", () => {
+test("every alert and panel queries only metrics that a node exports", () => {
   const printed = new Set([
     ...[...Object.keys(counters), ...Object.keys(gauges)].map(exposedName),
     ...Object.keys(histograms).map((name) => `${exposedName(name)}_bucket`),

@@ -9,7 +9,7 @@ const read = (name: string) =>
 const setting = (name: string) =>
   new RegExp(`^${name}=(.*)$`, "m").exec(read("systemd/dstack-cluster.service"))?.[1]?.split(" ");
 
-test("the unit starts the node's program, and not again after an exit that needs a person", () => {
+test("the unit starts the node, and does not restart it after an exit that needs an operator", () => {
   const [, command = ""] = /^CMD (.*)$/m.exec(read("Dockerfile")) ?? [];
   const [, ...args] = JSON.parse(command.replace("main.js", "main.ts")) as readonly string[];
   expect(setting("ExecStart")?.slice(1)).toEqual(args);
@@ -20,7 +20,7 @@ test("the unit starts the node's program, and not again after an exit that needs
   ]);
 });
 
-test("the node's files are in the folders that systemd lets it write, and no core dump is", () => {
+test("the unit puts the node's files in systemd's writable folders, and disables core dumps", () => {
   expect(setting("Environment")).toEqual([
     `DATA_DIR=/var/lib/${setting("StateDirectory")}`,
     `NODE_COMPILE_CACHE=/var/cache/${setting("CacheDirectory")}`,

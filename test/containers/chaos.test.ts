@@ -9,11 +9,11 @@ import { inspectContainer } from "../../scripts/lab/containers/containers.ts";
 import { openProject } from "../../scripts/lab/containers/project.ts";
 import { startContainers } from "../../scripts/lab/containers/subject.ts";
 import { whilePaused } from "../../scripts/lab/faultInjector.ts";
-import type { Subject } from "../../scripts/lab/subject.ts";
+import type { ClusterUnderTest } from "../../scripts/lab/subject.ts";
 import { clonedMark, cloneName } from "../../scripts/local/control/faults.ts";
 import { serves, whyNotServing } from "../../scripts/local/node.ts";
 import { docker } from "../../scripts/target/docker/docker.ts";
-import { findBasePort, whileBuildingMs } from "../../scripts/target/ports.ts";
+import { buildReservationMs, findBasePort } from "../../scripts/target/ports.ts";
 
 const never = new AbortController().signal;
 const hourMs = 3_600_000;
@@ -21,11 +21,11 @@ const hourMs = 3_600_000;
 const tooOldMs = 3_000;
 const slow = { timeout: 60_000, interval: 200 };
 let dataDir: string;
-let subject: Subject;
+let subject: ClusterUnderTest;
 
 beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), "dstack-chaos-"));
-  const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3, whileBuildingMs) };
+  const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3, buildReservationMs) };
   const report = () => undefined;
   subject = await startContainers({ ...options, nodeEnvironment: chaosEnvironment, report }, never);
 });
@@ -38,7 +38,7 @@ afterAll(async () => {
 const serving = () => Promise.all(subject.nodes.map(({ url }) => serves(url)));
 const allServe = () => expect.poll(serving, slow).toEqual([true, true, true]);
 
-test("a node parted from the others is alone in not serving, and is asked all the while", async () => {
+test("only the partitioned node stops serving, and it stays reachable for clients", async () => {
   await subject.cluster.pull({ kind: "partition", numbers: [2], oneWay: false });
   await expect.poll(serving, slow).toEqual([true, false, true]);
   expect((await fetch(`${subject.nodes[1]?.url}/status`)).ok).toBe(true);
@@ -46,14 +46,14 @@ test("a node parted from the others is alone in not serving, and is asked all th
   await allServe();
 });
 
-test("a paused node answers nobody, and goes on where it stood", async () => {
+test("a paused node does not respond, and continues when it is resumed", async () => {
   await subject.cluster.nodes.pause(1);
   await expect.poll(serving, slow).toEqual([false, true, true]);
   await subject.cluster.nodes.resume(1);
   await allServe();
 });
 
-test("a killed node stays down, whatever compose would do with one that ended", async () => {
+test("a killed node stays down despite Compose's restart policy", async () => {
   await subject.cluster.nodes.kill(3);
   await expect.poll(serving, slow).toEqual([true, true, false]);
   expect(await statusOf("node3")).toBe("exited");
@@ -61,7 +61,7 @@ test("a killed node stays down, whatever compose would do with one that ended", 
   await allServe();
 });
 
-test("a second container of a member goes on from a copy of its disk, and ends for good", async () => {
+test("a member's clone starts from a copy of its disk, and is removed completely", async () => {
   const { cluster } = subject;
   await whilePaused(cluster, 1, () => cluster.clones.prepare(1));
   await cluster.clones.start(1);
@@ -90,7 +90,7 @@ test("a node without its guest agent does not come back, until the agent does", 
   await allServe();
 });
 
-test("a node's wall clock is off by what it is told", async () => {
+test("a node's wall clock shifts by the given offset", async () => {
   await subject.cluster.pull({ kind: "clock", numbers: [1], offMs: hourMs });
   await subject.cluster.nodes.kill(1);
   await subject.cluster.nodes.start(1);
@@ -99,8 +99,8 @@ test("a node's wall clock is off by what it is told", async () => {
   await allServe();
 });
 
-test("a node finds no room on a disk that was filled, and as much as before later", async (context) => {
-  context.skip(subject.lacks.has("mount"), subject.lacks.get("mount"));
+test("a filled disk has no free space until it is freed", async (context) => {
+  context.skip(subject.unsupported.has("mount"), subject.unsupported.get("mount"));
   const free = await subject.fillDisk(3);
   expect(await roomOf("node3")).toBe(0);
   await free();
@@ -108,7 +108,7 @@ test("a node finds no room on a disk that was filled, and as much as before late
   await allServe();
 });
 
-test("a node whose disk is made full says so, and serves again afterwards", async () => {
+test("a node reports a full disk, and serves again afterwards", async () => {
   const heal = await subject.impairDisk(3, { delayMs: 0, isFull: true });
   await fetch(`${subject.nodes[0]?.url}/increment`, { method: "POST" });
   await expect.poll(() => whyNotServing(subject.nodes[2]?.url ?? ""), slow).toContain("ENOSPC");
@@ -116,8 +116,8 @@ test("a node whose disk is made full says so, and serves again afterwards", asyn
   await allServe();
 });
 
-test("a node whose endpoint is away knows the chain as of before, and no other does", async (context) => {
-  context.skip(subject.lacks.has("rpc"), subject.lacks.get("rpc"));
+test("only the node whose RPC endpoint is unreachable has a stale view of the chain", async (context) => {
+  context.skip(subject.unsupported.has("rpc"), subject.unsupported.get("rpc"));
   await subject.cluster.pull({ kind: "rpc", numbers: [1], behaviour: "away" });
   await expect.poll(() => chainAgeMs(0), slow).toBeGreaterThan(tooOldMs);
   expect(await chainAgeMs(1)).toBeLessThan(tooOldMs);
@@ -125,7 +125,7 @@ test("a node whose endpoint is away knows the chain as of before, and no other d
   await expect.poll(() => chainAgeMs(0), slow).toBeLessThan(tooOldMs);
 });
 
-test("the chain's container ends and goes on from its state", async () => {
+test("the chain's container stops, and resumes from its state", async () => {
   const { chain } = subject.cluster;
   const mandates = await chain.mandates();
   await chain.stop();
@@ -139,7 +139,8 @@ function projectName(): string {
   return (JSON.parse(file) as { readonly name: string }).name;
 }
 
-const containerOf = (service: string) => openProject({ name: projectName() }).containerOf(service);
+const containerOf = (service: string) =>
+  openProject({ name: projectName() }).findContainer(service);
 
 async function statusOf(service: string): Promise<string> {
   return (await inspectContainer(await containerOf(service))).status;

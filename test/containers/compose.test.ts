@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { leaderSeenBy } from "../support/clients.ts";
 import { type Ended, program, succeed } from "../support/commandLine.ts";
 import { sharedFolder } from "../support/folders.ts";
@@ -32,7 +32,7 @@ test("`up --wait` returns once the ready message is printed, with the published 
 test("the chain of a project with other ports is published on a free port of 127.0.0.1", async () => {
   const address = (await project.compose("port", "chain", "8545")).trim();
   expect(address).toMatch(/^127\.0\.0\.1:85[2-4]\d$/);
-  const chainId = await rpcEndpoint(`http://${address}`, 0, 60_000).call("eth_chainId", []);
+  const chainId = await createRpcEndpoint(`http://${address}`, 0, 60_000).call("eth_chainId", []);
   expect(Number(chainId)).toBe(31_337);
 });
 
@@ -99,16 +99,16 @@ test("join, leave and stop say what to do instead", async () => {
   expect(stdout).toContain(`docker compose -p ${project.name} down`);
 });
 
-test("a data directory that the user names is never taken for the project", async () => {
+test("an explicit data directory never selects the Compose project", async () => {
   const { stderr } = await runInProject(["store", "save", "-", "--data-dir", folder]);
   expect(stderr).toContain(`there is no cluster in ${folder}`);
 });
 
-test("a cluster of containers counts at every node", async () => {
+test("every node of a Compose cluster accepts increments", async () => {
   for (const url of project.urls) await increment(url);
 });
 
-test("its members are verified from here, by the root in its simulator", async () => {
+test("the members verify from the host, against the simulator's root", async () => {
   const nowhere = ["--data-dir", join(tmpdir(), "no-cluster-here")];
   const args = ["verify", "--root", "dev", "--json", ...nowhere];
   const verify = (name: string) => succeed(args, { COMPOSE_PROJECT_NAME: name });
@@ -117,7 +117,7 @@ test("its members are verified from here, by the root in its simulator", async (
   expect(JSON.parse(stdout)).toMatchObject({ verified: true, passing: 3 });
 });
 
-test("it goes on without the leader's container, and heals by `up`", async () => {
+test("the cluster survives the loss of the leader's container, and `up` restores it", async () => {
   const leader = await leaderOf(project.urls[0] ?? "");
   await docker(["kill", await project.containerOf(services[leader] ?? "")]);
 
@@ -133,7 +133,7 @@ test("it goes on without the leader's container, and heals by `up`", async () =>
   for (const url of project.urls) await increment(url);
 });
 
-test("it resumes its counter after its containers were removed, also from files that root wrote", async () => {
+test("the cluster keeps its counter after its containers are removed, even with root-owned files", async () => {
   await project.compose("down");
   const disk = ["--volume", `${project.name}_node1:/data`, "--user", "0", "--network", "none"];
   await docker(["run", "--rm", ...disk, project.image, "chown", "-R", "0:0", "/data"]);
@@ -143,7 +143,7 @@ test("it resumes its counter after its containers were removed, also from files 
   expect(await project.compose("logs", "ready")).toContain("The cluster is ready");
 });
 
-test("its own containers are not root, cannot write to their image, and hold no tools", async () => {
+test("the containers run as non-root, are read-only, and contain no tools", async () => {
   const confined = async (service: string, command: string) =>
     (await project.compose("exec", "-T", service, "sh", "-c", command)).trim();
   for (const service of [...services, "simulator", "chain"]) {
@@ -153,7 +153,7 @@ test("its own containers are not root, cannot write to their image, and hold no 
   expect(await confined("node1", "ls node_modules")).not.toMatch(/^(node|vitest|viem)$/m);
 });
 
-test("the image that is measured holds a node, and nothing that stands in for dstack", async () => {
+test("the measured image contains the node, and no simulator", async () => {
   const list =
     "ls; ls node_modules node_modules/@peculiar; find / -name 'simulator*' -not -path '/proc/*' 2>/dev/null || true";
   const files = (await project.compose("exec", "-T", "node1", "sh", "-c", list)).split("\n");
@@ -164,7 +164,7 @@ test("the image that is measured holds a node, and nothing that stands in for ds
   expect(files.filter((path) => path.includes("simulator"))).toEqual([]);
 });
 
-test("it publishes nothing beyond the loopback", async () => {
+test("ports are published only on the loopback interface", async () => {
   for (const service of ["chain", "simulator", ...services]) {
     const container = await project.containerOf(service);
     const published = await docker([
@@ -177,7 +177,7 @@ test("it publishes nothing beyond the loopback", async () => {
   }
 });
 
-test("a node ends by itself on SIGTERM", async () => {
+test("a node exits cleanly on SIGTERM", async () => {
   const container = await project.containerOf("node3");
   await docker(["stop", "--time", "20", container]);
   expect((await docker(["inspect", "--format", "{{.State.ExitCode}}", container])).trim()).toBe(

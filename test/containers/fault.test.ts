@@ -47,7 +47,7 @@ test("a leader whose container is killed is replaced, and heal starts it again",
   expect(isWell(await fault("heal"))).toBe(true);
 });
 
-test("a leader that is cut off can still be asked, and does not serve", async () => {
+test("a partitioned leader is reachable for clients, but does not serve", async () => {
   const before = leaderIn(await fault("agent", "stop"));
   const cut = await fault("partition", "leader");
   expect(cut.after[before - 1]).toMatch(/^after runs .* \(no guest agent, cut off\)$/);
@@ -59,7 +59,7 @@ test("a leader that is cut off can still be asked, and does not serve", async ()
   expect(leaderIn(healed)).not.toBe(before);
 });
 
-test("without the chain nobody is elected, until it is back", async () => {
+test("no leader is elected until the chain is back", async () => {
   const stopped = await fault("chain", "stop");
   expect(stopped.output).toMatch(/after +does not answer/);
   await count(stopped);
@@ -69,7 +69,7 @@ test("without the chain nobody is elected, until it is back", async () => {
   expect(isWell(await fault("heal"))).toBe(true);
 });
 
-test("disks, clones, hand-overs and blocks are in a person's hands as well", async () => {
+test("disk, clone, handover and block faults work on containers", async () => {
   expect(await refused("rollback", "1")).toContain("`npx dstack-cluster fault save 1` makes one");
   await fault("save", "1");
   const cloned = await fault("clone", "3");
@@ -92,14 +92,14 @@ test.each(failureScripts)("the failure script %s passes", async (name) => {
   expect(code).toBe(0);
 });
 
-test("what docker cannot do is refused with the reason", async () => {
+test("faults that Docker cannot inject are refused with a reason", async () => {
   expect(await refused("clock", "1", "+1h")).toContain("the clock of their machine");
   expect(await refused("slow", "1", "200")).toContain("docker can cut a network, and not slow it");
   expect(await refused("partition", "1", "--one-way")).toContain("in both directions");
   expect(await refused("lies", "1")).toContain("`npx dstack-cluster start --faults`");
 });
 
-test("a project that is no cluster is not touched", async () => {
+test("a project that is not a cluster is not touched", async () => {
   const { code, output } = await runScript("fault", ["--compose", "nowhere", "kill", "all"]);
   expect(output).toContain("the compose project nowhere has no container of chain");
   expect(code).toBe(1);

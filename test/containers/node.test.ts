@@ -17,7 +17,7 @@ beforeAll(async () => {
 
 afterAll(() => Promise.all(started.map((container) => container.stop())));
 
-test("without its settings it says at once what it lacks, each by name", async () => {
+test("the node image exits at once without its settings, and names each missing one", async () => {
   let log = "";
   const container = new GenericContainer(image)
     .withWaitStrategy(Wait.forOneShotStartup())
@@ -31,7 +31,7 @@ test("without its settings it says at once what it lacks, each by name", async (
   expect(log).toContain("RPC_URLS");
 });
 
-test("it holds a node, and nothing that makes up quotes or starts a chain", async () => {
+test("the node image contains no simulator and no chain", async () => {
   const container = await new GenericContainer(image).withCommand(["sleep", "600"]).start();
   started.push(container);
   const { output } = await container.exec(["find", "/app", "-mindepth", "1", "-maxdepth", "2"]);
@@ -44,7 +44,7 @@ test("it holds a node, and nothing that makes up quotes or starts a chain", asyn
   ]);
 });
 
-test("it takes the service that the guide builds, as one file more", async () => {
+test("the node image runs the guide's service from one added file", async () => {
   const guide = readFileSync(join(root, "docs/services.md"), "utf8");
   const [, content = ""] = /`toggles.ts`:\n\n```ts\n(.*?)```/s.exec(guide) ?? [];
   const container = await new GenericContainer(image)

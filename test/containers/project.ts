@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { delimiter } from "node:path";
 import { promisify } from "node:util";
-import { findBasePort, whileBuildingMs } from "../../scripts/target/ports.ts";
+import { buildReservationMs, findBasePort } from "../../scripts/target/ports.ts";
 
 const execute = promisify(execFile);
 const outputBytesMax = 32 * 1024 * 1024;
@@ -25,7 +25,7 @@ export type Project = {
 export async function openProject(...files: readonly string[]): Promise<Project> {
   const id = Math.random().toString(36).slice(2, 8);
   const image = `dstack-cluster:test-${id}`;
-  const basePort = await findBasePort(6, whileBuildingMs);
+  const basePort = await findBasePort(6, buildReservationMs);
   const ports = [basePort, basePort + 1, basePort + 2] as const;
   const databasePorts = ports.map((port) => port + 3);
   const name = `dstack-cluster-${id}`;

@@ -80,7 +80,7 @@ const attempts = {
   processes: "(for each in $(seq 300); do sleep 60 & done)",
 };
 
-test("it gets at nothing that is not its own", async () => {
+test("a job cannot access anything outside its container", async () => {
   const lines = Object.entries(attempts).map(
     ([prize, attempt]) => `if ${attempt}; then echo "won: ${prize}"; fi`,
   );
@@ -97,26 +97,26 @@ test.each([
     "exec 3> /output/file; rm /output/file; exec dd if=/dev/zero bs=1M count=200 >&3",
   ],
   ["in its image's folder", "cd /of*; exec dd if=/dev/zero of=file bs=1M count=200"],
-])("more memory than it asked for is its end: %s", async (_, attempt) => {
+])("a job that exceeds its memory limit is killed: %s", async (_, attempt) => {
   const { exitCode, output } = await outcomeOf(attempt);
   expect([exitCode, output]).toEqual([137, expect.stringContaining(`more than ${memoryMb} MB`)]);
 });
 
-test("a job's variables are for the container, and no settings of docker", async () => {
+test("a job's variables go to the container, and do not configure docker", async () => {
   const env = { DOCKER_HOST: "tcp://elsewhere", LD_AUDIT: "", text: " a=b #c " };
   const { output } = await outcomeOf("env", { env });
   for (const [name, value] of Object.entries(env)) expect(output).toContain(`${name}=${value}\n`);
 });
 
 test.each([{ "a\nHOME": "" }, { "#a": "" }, { "": "a" }, { a: "b\nHOME" }])(
-  "one that would be read as something else is refused: %j",
+  "a variable that docker would misread is refused: %j",
   async (env) => {
     const { start } = await begin("exit 0", { env });
     await expect(start()).rejects.toThrow("docker takes no variable such as");
   },
 );
 
-test("one that is stopped before docker has made its container is gone as well", async () => {
+test("a job stopped before its container exists leaves no container", async () => {
   const { owner, start } = await begin();
   const running = await start();
   await running.stop();
@@ -124,7 +124,7 @@ test("one that is stopped before docker has made its container is gone as well",
   expect(await containersOf(owner)).toBe("");
 });
 
-test("a worker that comes back removes what it left, and nobody else's", async () => {
+test("a restarted worker removes only its own leftovers", async () => {
   const [mine, other] = [await begin("mkdir -m 0 /output/closed; sleep 600"), await begin()];
   const running = [await mine.start(), await other.start()];
   onTestFinished(async () => void (await running[1]?.stop()));
@@ -140,7 +140,7 @@ test("a worker that comes back removes what it left, and nobody else's", async (
   expect(await readdir(other.output)).toEqual([]);
 });
 
-test("an image that a worker lacks is not looked for under its id", async () => {
+test("a missing image given by id is not pulled", async () => {
   const { start } = await begin("true", { image: `sha256:${"0".repeat(64)}` });
   await expect(start()).rejects.toThrow("this machine has no image sha256:0000");
 });

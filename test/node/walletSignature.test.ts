@@ -7,7 +7,7 @@ import {
 } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { expect, test } from "vitest";
-import { spoken } from "../../node/src/services/signed.ts";
+import { signatureFields } from "../../node/src/services/signed.ts";
 import { normalizeSignature, recoverHashSigner } from "../../node/src/walletSignature.ts";
 
 const account = privateKeyToAccount(`0x${"17".repeat(32)}`);
@@ -34,7 +34,7 @@ test("every form of a signature has the same signer, and becomes the form that c
     ]) {
       expect(normalizeSignature(form)).toBe(standard);
       expect(recoverHashSigner(hash, form)).toBe(account.address.toLowerCase());
-      expect(spoken.signature.parse(form)).toBe(form);
+      expect(signatureFields.signature.parse(form)).toBe(form);
     }
   }
   expect(parities.size).toBe(2);

@@ -39,7 +39,7 @@ test.each([...commands.keys()])("%s", async (name) => {
   expect((await documentOf(name, ...args)).document).toMatchObject(document);
 });
 
-test("a command that there is not", async () => {
+test("an unknown command gives a JSON error", async () => {
   const error = expect.stringContaining("there is no command nothing");
   expect(await documentOf("nothing")).toEqual({ code: 2, document: { error } });
 });

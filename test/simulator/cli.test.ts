@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { parseCommandLine } from "../../simulator/src/cli.ts";
-import { inventedImage } from "../../simulator/src/measurement/osImage.ts";
+import { createFakeImage } from "../../simulator/src/measurement/osImage.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -56,7 +56,7 @@ test("--fault options are split into quote faults and collateral faults", () => 
 
 test("measurements are derived from the image's name, and each can be overridden", () => {
   const { image } = parseCommandLine([]);
-  expect(image).toEqual(inventedImage("simulator"));
+  expect(image).toEqual(createFakeImage("simulator"));
   const other = parseCommandLine(["--os-image", "dstack-0.5.8"]).image;
   const given = ["--mrtd", "ab".repeat(48), "--os-image-hash", "cd".repeat(32)];
   const replaced = parseCommandLine(given).image;

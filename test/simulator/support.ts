@@ -6,7 +6,7 @@ import { pino } from "pino";
 import { onTestFinished } from "vitest";
 import { type AgentVersion, parseAgentVersion } from "../../simulator/src/agentVersion.ts";
 import { defaultAppCompose } from "../../simulator/src/app.ts";
-import { inventedImage } from "../../simulator/src/measurement/osImage.ts";
+import { createFakeImage } from "../../simulator/src/measurement/osImage.ts";
 import { defaultModel } from "../../simulator/src/pccs/intelLevels.ts";
 import { teeTcbSvn } from "../../simulator/src/pki/device.ts";
 import {
@@ -34,7 +34,7 @@ export function settings(overrides: Partial<SimulatorSettings> = {}): SimulatorS
     appId,
     appCompose: defaultAppCompose,
     agentVersion: agentVersion("0.5.8"),
-    image: inventedImage("simulator"),
+    image: createFakeImage("simulator"),
     device: "default",
     tdxSvn: teeTcbSvn,
     faults: [],

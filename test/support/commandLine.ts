@@ -1,10 +1,10 @@
 /** Runs `dstack-cluster` in a process of its own. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { bundleOf } from "../../scripts/lib/bundles.ts";
+import { findBundle } from "../../scripts/lib/bundles.ts";
 
 /** The first argument for Node.js. */
-export const program = bundleOf("scripts/main.ts") ?? "scripts/main.ts";
+export const program = findBundle("scripts/main.ts") ?? "scripts/main.ts";
 
 type Environment = Readonly<Record<string, string>>;
 export type Ended = { readonly code: number; readonly stdout: string; readonly stderr: string };

@@ -1,12 +1,12 @@
 /** Endpoints that lie about the cluster, or show an old state of it. Everything else they say is true. */
-import { type CallResult, retelling } from "../../scripts/local/network/lies.ts";
+import { type CallResult, falsifyResult } from "../../scripts/local/network/lies.ts";
 import type { Tamper } from "./rpcProxy.ts";
 
 export type ClusterSaid = CallResult<"cluster">;
 
 /** Changes what `cluster()` returns. Nodes see it from the next block on, because they read each block once. */
 export function forging(change: (said: ClusterSaid) => ClusterSaid): Tamper {
-  const lie = retelling("cluster", change);
+  const lie = falsifyResult("cluster", change);
   return async (call, answer) => lie(call, await answer());
 }
 

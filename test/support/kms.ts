@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import * as AbiFunction from "ox/AbiFunction";
-import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { developmentKmsAbi } from "../../scripts/contracts/developmentKms.ts";
 import { deployDevelopmentKms } from "../../scripts/contracts/kms.ts";
 import type { Identity } from "../../simulator/src/simulator.ts";
@@ -25,7 +25,7 @@ export async function deployKms(anvil: Anvil): Promise<Kms> {
   const { stdout } = await promisify(execFile)(process.execPath, program);
   const { deviceId, measurements } = JSON.parse(stdout) as Identity;
   const osImageHash = `0x${measurements.osImageHash}` as const;
-  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const address = await deployDevelopmentKms(rpc, [osImageHash]);
   return {
     address,

@@ -4,7 +4,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { jobBookAbi } from "../../node/src/chain/abi/jobBook.abi.ts";
-import { addressOf, signCall } from "../../node/src/services/signed.ts";
+import { signCall, signerAddress } from "../../node/src/services/signed.ts";
 import { type Domain, sortedJson } from "../../node/src/services/typedCall.ts";
 import { rpc } from "./anvil.ts";
 
@@ -72,7 +72,7 @@ export function marketAt({ url, rpcUrl, jobBook, ...domain }: Market) {
         inputCid: "",
         descriptionHash: Hash.keccak256(Hex.fromString(sortedJson(description))),
       };
-      const from = addressOf(by);
+      const from = signerAddress(by);
       await rpc(rpcUrl, "anvil_setBalance", [from, Hex.fromNumber(2n * reward + 10n ** 18n)]);
       await rpc(rpcUrl, "anvil_impersonateAccount", [from]);
       const data = AbiFunction.encodeData(create, [spec]);

@@ -20,7 +20,7 @@ import { boot, type Replica } from "../../node/src/consensus/state/replica.ts";
 import { createRoster, type Roster } from "../../node/src/consensus/state/roster.ts";
 import type { Wallet } from "../../node/src/runtime/attestation.ts";
 import { sha256Chain, sha256Tree } from "../../node/src/storage/digest.ts";
-import { walletOf } from "../../node/src/tee/own/wallet.ts";
+import { createWallet } from "../../node/src/tee/own/wallet.ts";
 import { setupOf, viewOf } from "../node/consensus/support.ts";
 import { plainRoot, sha256 } from "./plainTree.ts";
 
@@ -35,7 +35,7 @@ export const recoverCheckpointSigner = createCheckpointSignerRecoverer(cluster);
 
 /** The wallet of the member in this slot. */
 export function walletIn(slot: number): Wallet {
-  return walletOf(Buffer.from(sha256(Buffer.from(`wallet ${slot}`)), "hex"));
+  return createWallet(Buffer.from(sha256(Buffer.from(`wallet ${slot}`)), "hex"));
 }
 
 export function rosterIn(slots: readonly number[]): Roster {

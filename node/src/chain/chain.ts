@@ -2,8 +2,8 @@
  * The membership contract's interface for the runtime, through one or more RPC endpoints.
  *
  * Safety assumes: only fewer than a quorum of the members have `rpcQuorum` endpoints that lie together about what a log
- * may begin with. In all other respects the protocol's promises ensure safety, whatever is read here.
- * Liveness assumes: `rpcQuorum` endpoints answer honestly, and one passes transactions on.
+ * may begin with. In all other respects the protocol's promises ensure safety, whatever is read here. Liveness assumes:
+ * `rpcQuorum` endpoints respond honestly, and one passes transactions on.
  */
 
 import type { Digest, MemberId } from "../consensus/state/ids.ts";
@@ -13,34 +13,34 @@ import type { FindTokenNames } from "../runtime/contract/nameLookup.ts";
 import type { SharedWallet } from "../runtime/hosting/sharedWallet.ts";
 import type { Block, Chain, ChainView, Count, Log, RegistrationStatus } from "../runtime/ports.ts";
 import type { CallContract } from "../walletSignature.ts";
-import { admissionReader } from "./contract/admission.ts";
-import { contractCaller } from "./contract/anyContract.ts";
+import { createAdmissionReader } from "./contract/admission.ts";
+import { createContractCaller } from "./contract/anyContract.ts";
 import { createContractCalls } from "./contract/calls.ts";
 import {
   type ContractReader,
-  contractReader,
+  type ContractState,
+  createContractReader,
   readBlock,
-  type Shown,
 } from "./contract/contractReader.ts";
 import { identifyChain } from "./contract/identify.ts";
-import { mandateReader } from "./contract/mandates.ts";
-import { policyChanges } from "./contract/policyChanges.ts";
-import { tokenNameFinder } from "./contract/tokenNames.ts";
-import { viewsOf } from "./contract/views.ts";
-import { agree } from "./endpoints/agree.ts";
-import { disagreements } from "./endpoints/disagreements.ts";
+import { createMandateReader } from "./contract/mandates.ts";
+import { createPolicyChangeCheck } from "./contract/policyChanges.ts";
+import { createTokenNameFinder } from "./contract/tokenNames.ts";
+import { createViews } from "./contract/views.ts";
+import { readWithQuorum } from "./endpoints/agree.ts";
+import { createDisagreementLog } from "./endpoints/disagreements.ts";
 import { type Endpoints, failover } from "./endpoints/failover.ts";
-import { asAgainstLag, asAgainstLimits } from "./endpoints/machines.ts";
-import { type Endpoint, kindOf, rpcEndpoint } from "./endpoints/rpc.ts";
-import { feeKeeper } from "./wallet/fees.ts";
+import { withLagRetries, withRateLimitRetries } from "./endpoints/machines.ts";
+import { classifyError, createRpcEndpoint, type Endpoint } from "./endpoints/rpc.ts";
+import { createFeeEstimator } from "./wallet/fees.ts";
 import { type Funds, watchFunds } from "./wallet/funds.ts";
-import { sharedWallets } from "./wallet/sharedWallet.ts";
+import { createSharedWallets } from "./wallet/sharedWallet.ts";
 import { createSender } from "./wallet/transactions.ts";
 
 export type ChainOptions = {
   /** At least one, http or https. */
   readonly rpcUrls: readonly string[];
-  /** How many endpoints must give the same answer. */
+  /** How many endpoints must give the same response. */
   readonly rpcQuorum: number;
   /** How many blocks confirm a mandate, including the one in which it began; at least 1. */
   readonly confirmations: number;
@@ -63,9 +63,9 @@ export type ChainOptions = {
 export type ClusterChain = Chain & {
   /** The contract's `VERSION` (contract/version.ts). */
   readonly contractVersion: number;
-  /** Calls any endpoint that answers, and trusts its answer. */
+  /** Calls any endpoint that responds, and trusts its response. */
   readonly call: Endpoints["call"];
-  /** Calls any contract, and trusts what `rpcQuorum` endpoints answer. */
+  /** Calls any contract, and trusts the result that `rpcQuorum` endpoints agree on. */
   readonly callContract: CallContract;
   /** The newest block. */
   head(): Promise<Block>;
@@ -93,35 +93,42 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   const { callTimeoutMs = 2_000, minedTimeoutMs = 30_000 } = options;
   const contract = options.contract.toLowerCase();
   const open = (url: string, at: number) =>
-    asAgainstLag(counted(rpcEndpoint(url, at, callTimeoutMs), count, options.log));
-  const each = rpcUrls.map(open);
-  // For questions to a quorum. Where one answer is enough, the next endpoint is asked instead of waiting for a busy one.
-  const endpoints = each.map(asAgainstLimits);
+    withLagRetries(withMetrics(createRpcEndpoint(url, at, callTimeoutMs), count, options.log));
+  const plainEndpoints = rpcUrls.map(open);
+  // For quorum reads. Where one response is enough, the next endpoint is called instead of waiting for a busy one.
+  const endpoints = plainEndpoints.map(withRateLimitRetries);
   const readers = new Map(
-    endpoints.map((endpoint) => [endpoint, contractReader(endpoint, contract, digest)] as const),
+    endpoints.map(
+      (endpoint) => [endpoint, createContractReader(endpoint, contract, digest)] as const,
+    ),
   );
   const { onWaiting, signal } = options;
   const identification = { endpoints, quorum: rpcQuorum, contract, readerOf, log };
   const identified = await identifyChain({ ...identification, onWaiting, signal });
   const { chainId, contractVersion } = identified;
-  const { note, disagreeing } = disagreements(log, count);
-  const views = viewsOf({ ...identification, confirmations, onSettled: note });
-  const currentFees = feeKeeper(endpoints, rpcQuorum);
+  const { record: note, disagreeing } = createDisagreementLog(log, count);
+  const views = createViews({ ...identification, confirmations, onSettled: note });
+  const currentFees = createFeeEstimator(endpoints, rpcQuorum);
   const { address } = wallet;
-  const funds = watchFunds({ endpoints: failover(each), wallet: address, currentFees, log });
+  const funds = watchFunds({
+    endpoints: failover(plainEndpoints),
+    wallet: address,
+    currentFees,
+    log,
+  });
 
   async function read(): Promise<ChainView> {
-    void funds.look();
+    void funds.checkBalance();
     return await views.read();
   }
 
   async function standing(): Promise<RegistrationStatus> {
-    return await agree(endpoints, rpcQuorum, {
-      ask: async (endpoint) => {
+    return await readWithQuorum(endpoints, rpcQuorum, {
+      query: async (endpoint) => {
         const reader = readerOf(endpoint);
-        return standingOf(wallet.address, reader, (await reader.snapshot()).shown);
+        return readStanding(wallet.address, reader, (await reader.snapshot()).shown);
       },
-      keyOf: (found) => Object.values(found).map(String).join(" "),
+      toKey: (found) => Object.values(found).map(String).join(" "),
     });
   }
 
@@ -132,7 +139,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   }
 
   const send = createSender({
-    endpoints: each,
+    endpoints: plainEndpoints,
     contract,
     chainId,
     wallet,
@@ -151,11 +158,11 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     ...createContractCalls(send, keyProof),
     disagreeing,
     funds,
-    call: failover(each).call,
-    callContract: contractCaller(endpoints, rpcQuorum),
-    share: sharedWallets(
+    call: failover(plainEndpoints).call,
+    callContract: createContractCaller(endpoints, rpcQuorum),
+    share: createSharedWallets(
       {
-        endpoints: each,
+        endpoints: plainEndpoints,
         currentFees,
         chainId,
         minedTimeoutMs,
@@ -163,20 +170,20 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
       },
       open,
     ),
-    readAdmission: admissionReader({ ...identification, newestNumber: views.newestNumber }),
-    policyChanged: policyChanges(endpoints, contract),
-    readMandates: mandateReader(failover(each), contract),
-    findTokenNames: tokenNameFinder(failover(each), contract),
+    readAdmission: createAdmissionReader({ ...identification, newestNumber: views.newestNumber }),
+    policyChanged: createPolicyChangeCheck(endpoints, contract),
+    readMandates: createMandateReader(failover(plainEndpoints), contract),
+    findTokenNames: createTokenNameFinder(failover(plainEndpoints), contract),
     head: async () => (await read()).block,
     blockAt: (number) =>
-      agree(endpoints, rpcQuorum, {
-        ask: (endpoint) => readBlock(endpoint, number),
-        keyOf: (block) => block?.hash ?? "none",
+      readWithQuorum(endpoints, rpcQuorum, {
+        query: (endpoint) => readBlock(endpoint, number),
+        toKey: (block) => block?.hash ?? "none",
       }),
   };
 }
 
-function counted({ name, call }: Endpoint, count: Count, log: Log): Endpoint {
+function withMetrics({ name, call }: Endpoint, count: Count, log: Log): Endpoint {
   return {
     name,
     async call(method, ...args) {
@@ -186,7 +193,7 @@ function counted({ name, call }: Endpoint, count: Count, log: Log): Endpoint {
       try {
         return await call(method, ...args);
       } catch (error) {
-        outcome = kindOf(error);
+        outcome = classifyError(error);
         throw error;
       } finally {
         const ms = Math.round(performance.now() - sinceMs);
@@ -196,10 +203,10 @@ function counted({ name, call }: Endpoint, count: Count, log: Log): Endpoint {
   };
 }
 
-async function standingOf(
+async function readStanding(
   wallet: MemberId,
   reader: ContractReader,
-  { view, members, pending, block }: Shown,
+  { view, members, pending, block }: ContractState,
 ): Promise<RegistrationStatus> {
   const known = [...members, ...pending].find(({ id }) => id === wallet);
   if (known !== undefined) {
@@ -213,7 +220,7 @@ async function standingOf(
       waiting: view.mandate === 0 || pending.includes(known),
     };
   }
-  const node = await reader.nodeOf(wallet, block);
+  const node = await reader.readNode(wallet, block);
   if (node.standing === "revoked") return { kind: "revoked", tokenId: node.registeredToken };
   if (node.knownToken !== 0n) return { kind: "token", tokenId: node.knownToken };
   return { kind: "no-token", wallet };

@@ -28,20 +28,20 @@ export function reverted(call: string, error: string): ChainError {
  * @param others errors to recognise in addition to the membership contract's
  */
 export function revertText(data: string, others: readonly AbiError.AbiError[] = []): string {
-  return shortened(decodeRevert(data, others));
+  return truncateMessage(decodeRevert(data, others));
 }
 
 const charactersMax = 300;
 
 /** An endpoint's message may have megabytes, and ends up in logs and answers. */
-export function shortened(text: string): string {
+export function truncateMessage(text: string): string {
   return text.length <= charactersMax ? text : `${text.slice(0, charactersMax)}…`;
 }
 
 function decodeRevert(data: string, others: readonly AbiError.AbiError[]): string {
   const selector = data.slice(0, 10);
-  const isIt = (error: AbiError.AbiError) => AbiError.getSelector(error) === selector;
-  const error = errorsBySelector().get(selector) ?? others.find(isIt);
+  const hasSelector = (error: AbiError.AbiError) => AbiError.getSelector(error) === selector;
+  const error = errorsBySelector().get(selector) ?? others.find(hasSelector);
   if (error === undefined) return data === "0x" ? "no reason given" : data;
   try {
     const decoded: unknown = error.inputs.length === 0 ? [] : AbiError.decode(error, hex(data));

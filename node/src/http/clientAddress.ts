@@ -6,7 +6,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import { BlockList, isIP, SocketAddress } from "node:net";
-import { networkOf } from "./load/fairQueue.ts";
+import { toClientNetwork } from "./load/fairQueue.ts";
 
 export type FindClient = (connectedFrom?: string, forwardedFor?: string) => string | undefined;
 
@@ -54,5 +54,5 @@ export function recordClientAddress(request: IncomingMessage, find: FindClient):
 
 /** "" if the request came over no connection. */
 export function getClientNetwork(request: IncomingMessage | undefined): string {
-  return networkOf(request && (forwarded.get(request) ?? request.socket.remoteAddress));
+  return toClientNetwork(request && (forwarded.get(request) ?? request.socket.remoteAddress));
 }

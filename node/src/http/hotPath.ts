@@ -9,14 +9,14 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AnyService } from "../framework/anyService.ts";
 import { handleError } from "./app.ts";
 import { getRequestCredentials } from "./etcd/tokens.ts";
-import type { Answer } from "./message/answer.ts";
+import type { HttpResponse } from "./message/answer.ts";
 import { bodyBytesMax, decodeBody } from "./message/body.ts";
-import { refusePages } from "./message/pages.ts";
-import { writeAnswer } from "./message/requestId.ts";
-import { callCommand, type Declared } from "./routes/calls.ts";
+import { requireAllowedOrigin } from "./message/pages.ts";
+import { writeResponse } from "./message/requestId.ts";
+import { callCommand, type DeclaredCall } from "./routes/calls.ts";
 import type { AppOptions } from "./routes/endpoint.ts";
 
-export type HotCalls = ReadonlyMap<string, Declared>;
+export type HotCalls = ReadonlyMap<string, DeclaredCall>;
 
 /** The commands that need no router, by method and path. */
 export function collectHotCalls(services: readonly AnyService[]): HotCalls {
@@ -31,7 +31,7 @@ export function collectHotCalls(services: readonly AnyService[]): HotCalls {
 export function findHotCall(
   calls: HotCalls,
   { method, url, headers }: IncomingMessage,
-): Declared | undefined {
+): DeclaredCall | undefined {
   const declared = calls.get(`${method} ${url}`);
   if (headers.host === undefined || headers["transfer-encoding"] !== undefined) return undefined;
   return Number(headers["content-length"] ?? 0) <= bodyBytesMax ? declared : undefined;
@@ -40,7 +40,7 @@ export function findHotCall(
 /** Handles a request that `findHotCall` matched. A client that disconnects meanwhile gets no response. */
 export function handleHotCall(
   options: AppOptions,
-  declared: Declared,
+  declared: DeclaredCall,
   request: IncomingMessage,
   response: ServerResponse,
 ): void {
@@ -61,16 +61,16 @@ const none = {};
 
 function respond(
   options: AppOptions,
-  declared: Declared,
+  declared: DeclaredCall,
   request: IncomingMessage,
   response: ServerResponse,
   bytes: Uint8Array,
 ): void {
   const { log, count } = options;
   const { path } = declared.call;
-  const send = (result: Answer): void => {
+  const send = (result: HttpResponse): void => {
     count("http_requests_total", { path, status: String(result.status) });
-    writeAnswer(response, result);
+    writeResponse(response, result);
   };
   execute(options, declared, request, response, bytes).then(send, (error: unknown) =>
     send(handleError(log, path, error, response)),
@@ -79,12 +79,12 @@ function respond(
 
 async function execute(
   options: AppOptions,
-  declared: Declared,
+  declared: DeclaredCall,
   { headers, socket }: IncomingMessage,
   response: ServerResponse,
   bytes: Uint8Array,
-): Promise<Answer> {
-  refusePages(headers.origin, response);
+): Promise<HttpResponse> {
+  requireAllowedOrigin(headers.origin, response);
   const key = headers["idempotency-key"];
   return callCommand(options, declared, {
     params: none,

@@ -4,9 +4,9 @@ import type { NodeApi } from "../runtime/nodeApi.ts";
 import type { Count } from "../runtime/ports.ts";
 import { otherPath } from "./app.ts";
 import type { RateLimit } from "./load/rateLimit.ts";
-import { admitPage } from "./message/pages.ts";
-import { answerProblem, type RequestError } from "./message/problem.ts";
-import { nameRequest, writeAnswer } from "./message/requestId.ts";
+import { applyCors } from "./message/pages.ts";
+import { problemResponse, type RequestError } from "./message/problem.ts";
+import { assignRequestId, writeResponse } from "./message/requestId.ts";
 
 type RequestCheckOptions = {
   readonly service: NodeApi;
@@ -16,11 +16,11 @@ type RequestCheckOptions = {
   readonly rateLimit: RateLimit | null;
 };
 
-/** Calls `enter` for an admitted request, and answers all others itself. */
+/** Calls `next` for an admitted request, and responds to all others itself. */
 export type RequestChecks = (
   request: IncomingMessage,
   response: ServerResponse,
-  enter: () => void,
+  next: () => void,
 ) => void;
 
 export function createRequestChecks({
@@ -29,20 +29,20 @@ export function createRequestChecks({
   origins = [],
   rateLimit,
 }: RequestCheckOptions): RequestChecks {
-  const pages = { service, origins };
-  return (request, response, enter) => {
-    nameRequest(request, response);
-    if (admitPage(pages, request, response)) return;
+  const originPolicy = { service, origins };
+  return (request, response, next) => {
+    assignRequestId(request, response);
+    if (applyCors(originPolicy, request, response)) return;
     const decide = (refusal: RequestError | null): void => {
       if (refusal === null) {
-        enter();
+        next();
         return;
       }
-      const refused = answerProblem(refusal);
+      const refused = problemResponse(refusal);
       count("http_requests_total", { path: otherPath, status: String(refused.status) });
-      writeAnswer(response, refused);
+      writeResponse(response, refused);
     };
-    const refusal = rateLimit?.refusalOf(request) ?? null;
+    const refusal = rateLimit?.check(request) ?? null;
     if (refusal instanceof Promise) void refusal.then(decide);
     else decide(refusal);
   };

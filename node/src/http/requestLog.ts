@@ -2,20 +2,20 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Log } from "../runtime/ports.ts";
 import { otherPath } from "./app.ts";
-import { requestIdOf } from "./message/requestId.ts";
-import { plainPath } from "./routes/endpoint.ts";
-import { standsFor } from "./routes/precedence.ts";
+import { getRequestId } from "./message/requestId.ts";
+import { normalizePath } from "./routes/endpoint.ts";
+import { matchesPath } from "./routes/precedence.ts";
 
 type Router = { readonly routes: readonly { readonly path: string }[] };
 
 export function logRequests(server: Server, { routes }: Router, log: Log): void {
   const patterns = [...new Set(routes.map(({ path }) => path.replace(/:(\w+)/g, "{$1}")))];
 
-  function routeOf(url: string): string {
-    const path = plainPath(url.split("?", 1)[0] ?? "");
+  function findRoute(url: string): string {
+    const path = normalizePath(url.split("?", 1)[0] ?? "");
     // Calls of etcd's API have lines of their own, with their methods.
     const [outsideRouter = otherPath] = /^\/(?:v3|livez|readyz|version)\b/.exec(path) ?? [];
-    return patterns.find((pattern) => standsFor(pattern, path)) ?? outsideRouter;
+    return patterns.find((pattern) => matchesPath(pattern, path)) ?? outsideRouter;
   }
 
   server.prependListener("request", (request: IncomingMessage, response: ServerResponse) => {
@@ -24,10 +24,10 @@ export function logRequests(server: Server, { routes }: Router, log: Log): void 
     response.once("close", () => {
       const fields = {
         method,
-        route: routeOf(url),
+        route: findRoute(url),
         status: response.headersSent ? response.statusCode : null,
         ms: Math.round(performance.now() - sinceMs),
-        requestId: requestIdOf(response),
+        requestId: getRequestId(response),
       };
       log.debug(
         fields,

@@ -1,5 +1,5 @@
 /**
- * Ordinary requests over HTTP/2. The HTTP/1 server takes each stream for a connection with one request, so all of its
+ * Ordinary requests over HTTP/2. The HTTP/1 server treats each stream as a connection with one request, so all of its
  * routes and limits apply.
  *
  * Safety assumes: a write is done only once the client's window has taken it. So slow readers show as on any socket.
@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { type RequestHead, toHttp1RequestHead, toHttp2ResponseHeaders } from "./asHttp1.ts";
-import { codes, flags, frameBytesMax, headOf, types } from "./http2/frames.ts";
+import { codes, encodeFrameHead, flags, frameBytesMax, types } from "./http2/frames.ts";
 import { createOpenCalls } from "./http2/openCalls.ts";
 import type { NewCall } from "./http2/receive.ts";
 import {
@@ -26,15 +26,15 @@ import {
 export type Http1 = {
   /** Hands a connection to the HTTP/1 server. */
   readonly serve: (socket: Duplex) => void;
-  /** Most open requests of all clients. Each costs about as much as a connection. */
+  /** Maximum number of open requests of all clients. Each costs about as much as a connection. */
   readonly requestsMax: number;
 };
 
 /** @returns a function that begins a request */
 export function passToHttp1({ serve, requestsMax }: Http1): (call: NewCall) => void {
-  const underWay = createOpenCalls(requestsMax);
+  const openCalls = createOpenCalls(requestsMax);
   return ({ stream, headers }) => {
-    const hasBody = !stream.isHeard || stream.unread !== null || stream.held !== null;
+    const hasBody = !stream.hasReceivedEnd || stream.unread !== null || stream.held !== null;
     const head = toHttp1RequestHead(headers, hasBody);
     if (head === null) {
       reset(stream, codes.protocol);
@@ -44,17 +44,17 @@ export function passToHttp1({ serve, requestsMax }: Http1): (call: NewCall) => v
     const { onClose } = stream;
     stream.onClose = () => {
       onClose(stream);
-      underWay.delete(stream);
+      openCalls.delete(stream);
       socket.destroy();
     };
-    underWay.add(stream);
+    openCalls.add(stream);
     serve(socket);
     passRequest(stream, socket, head, hasBody && head.length === null);
   };
 }
 
 /** The connection that a request came by. It has the client's certificate. */
-export function connectionOf<Other>(socket: Other): Other | Socket {
+export function getConnection<Other>(socket: Other): Other | Socket {
   return socket instanceof StreamSocket ? socket.stream.wire.socket : socket;
 }
 
@@ -64,22 +64,22 @@ function passRequest(
   { text, length }: RequestHead,
   isChunked: boolean,
 ): void {
-  let left = length ?? Number.POSITIVE_INFINITY;
+  let remainingBytes = length ?? Number.POSITIVE_INFINITY;
   socket.push(text, "latin1");
   if (length !== null) expectBytes(stream, length);
   listen(stream, {
     data(piece) {
-      left -= piece.length;
-      if (left < 0) return reset(stream, codes.protocol);
+      remainingBytes -= piece.length;
+      if (remainingBytes < 0) return reset(stream, codes.protocol);
       const chunk = isChunked
         ? [Buffer.from(`${piece.length.toString(16)}\r\n`), piece, lineEnd]
         : [piece];
       if (!socket.push(Buffer.concat(chunk))) pause(stream);
     },
     end() {
-      if (socket.isAnswered) close(stream);
+      if (socket.hasResponded) close(stream);
       else if (isChunked) socket.push("0\r\n\r\n");
-      else if (length !== null && left > 0) reset(stream, codes.protocol);
+      else if (length !== null && remainingBytes > 0) reset(stream, codes.protocol);
     },
     drain: () => socket.drained(),
   });
@@ -93,8 +93,8 @@ class StreamSocket extends Duplex {
   readonly remoteAddress: string | undefined;
   /** The router takes the URL's scheme from it. */
   readonly encrypted: boolean;
-  /** The whole answer is sent. */
-  isAnswered = false;
+  /** The whole response is sent. */
+  hasResponded = false;
   /** Ends the write that waits for the client. */
   #taken: (() => void) | null = null;
 
@@ -105,25 +105,25 @@ class StreamSocket extends Duplex {
     this.encrypted = stream.wire.socket instanceof TLSSocket;
   }
 
-  /** As on a socket of node:net. The server calls it after its answer. */
+  /** As on a socket of node:net. The server calls it after its response. */
   destroySoon(): void {
     this.end(() => this.destroy());
   }
 
   drained(): void {
-    const taken = this.#taken;
+    const onWritten = this.#taken;
     this.#taken = null;
-    taken?.();
+    onWritten?.();
   }
 
   override _read(): void {
     if (this.stream.isPaused) resume(this.stream);
   }
 
-  override _write(bytes: Buffer, _encoding: string, taken: () => void): void {
+  override _write(bytes: Buffer, _encoding: string, onWritten: () => void): void {
     const body = this.stream.hasHead ? bytes : this.#sendHead(bytes);
-    if (send(this.stream, body)) taken();
-    else this.#taken = taken;
+    if (send(this.stream, body)) onWritten();
+    else this.#taken = onWritten;
   }
 
   /** The server writes a head in one piece. @returns the bytes after it */
@@ -135,20 +135,24 @@ class StreamSocket extends Duplex {
     return bytes.subarray(end + headEnd.length);
   }
 
-  /** After an early answer the server reads on for a while, see linger.ts: curl takes a reset then for a failure. */
+  /**
+   * After an early response the server reads on for a while, see linger.ts: curl would treat a reset at that point as a
+   * failure.
+   */
   override _final(done: () => void): void {
     const { stream } = this;
-    this.isAnswered = stream.hasHead && !stream.isClosed;
-    if (this.isAnswered) stream.wire.push(headOf(types.data, flags.endStream, stream.id, 0));
+    this.hasResponded = stream.hasHead && !stream.isClosed;
+    if (this.hasResponded)
+      stream.wire.push(encodeFrameHead(types.data, flags.endStream, stream.id, 0));
     done();
-    if (stream.isHeard) this.destroy();
+    if (stream.hasReceivedEnd) this.destroy();
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    const { stream, isAnswered } = this;
-    if (isAnswered && stream.isHeard) close(stream);
-    // After an answer the rest of the request is of no use, but it is no error (RFC 9113 §8.1).
-    if (!stream.isClosed) reset(stream, isAnswered ? codes.none : codes.internal);
+    const { stream, hasResponded } = this;
+    if (hasResponded && stream.hasReceivedEnd) close(stream);
+    // After a response the rest of the request is of no use, but it is not an error (RFC 9113 §8.1).
+    if (!stream.isClosed) reset(stream, hasResponded ? codes.none : codes.internal);
     done(error);
   }
 }

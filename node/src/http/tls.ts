@@ -23,7 +23,7 @@ export type ServerTls = {
 export type HandshakeOptions = {
   /** Time for a client to begin its handshake, and again to finish it. */
   readonly handshakeMs: number;
-  /** Answers a client that does not speak TLS, and ends the connection. */
+  /** Responds to a client that does not speak TLS, and ends the connection. */
   readonly refusePlain: (socket: Socket) => void;
   readonly count: Count;
   readonly http2: Http2;
@@ -32,9 +32,9 @@ export type HandshakeOptions = {
 /**
  * Puts TLS in front of `server`: its present listeners for connections get each one once it is secure.
  *
- * @returns a function that cuts all connections, also those still in their handshake
+ * @returns a function that destroys all connections, also those still in their handshake
  */
-export function speakTls(
+export function serveTls(
   server: Server,
   { certificate, privateKey, minVersion, clientAuthorities = [] }: ServerTls,
   options: HandshakeOptions,
@@ -56,14 +56,14 @@ export function speakTls(
   });
   handshakes.on("secureConnection", (socket) => {
     // If an authority's name matches but its signature does not, OpenSSL keeps the error, and Node.js attributes it to
-    // the client's next bytes: that would end a request under way. Reading the certificate clears the error.
+    // the client's next bytes: that would end a request in flight. Reading the certificate clears the error.
     socket.getPeerX509Certificate();
     if (socket.alpnProtocol === "h2") options.http2.connection(socket);
     else for (const listener of listeners) listener.call(server, socket);
   });
   handshakes.on("tlsClientError", ({ code }: NodeJS.ErrnoException, socket) => {
     // A client that only checks whether the port is open hangs up by itself.
-    if (code !== "ECONNRESET") options.count(...failed);
+    if (code !== "ECONNRESET") options.count(...handshakeFailure);
     socket.destroy();
   });
 
@@ -71,38 +71,38 @@ export function speakTls(
   server.on("connection", (socket) => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));
-    greet(socket, () => handshakes.emit("connection", socket), options);
+    detectTls(socket, () => handshakes.emit("connection", socket), options);
   });
   return () => {
     for (const socket of sockets) socket.destroy();
   };
 }
 
-const failed = ["http_connections_dropped_total", { reason: "handshake" }] as const;
+const handshakeFailure = ["http_connections_dropped_total", { reason: "handshake" }] as const;
 
 /** Tells by the first byte whether the client speaks TLS. */
-function greet(
+function detectTls(
   socket: Socket,
-  shakeHands: () => void,
+  startHandshake: () => void,
   { handshakeMs, refusePlain, count }: HandshakeOptions,
 ): void {
-  const late = setTimeout(() => {
+  const timer = setTimeout(() => {
     // A client that was already refused has only failed to hang up.
-    if (!socket.writableEnded) count(...failed);
+    if (!socket.writableEnded) count(...handshakeFailure);
     socket.destroy();
   }, handshakeMs);
-  socket.once("close", () => clearTimeout(late));
+  socket.once("close", () => clearTimeout(timer));
   socket.on("error", () => socket.destroy());
-  // A client that has closed its side gets no answer.
+  // A client that has closed its side gets no response.
   socket.allowHalfOpen = false;
   socket.once("readable", () => {
     const bytes: Buffer | null = socket.read();
     if (bytes === null) {
       socket.destroy();
     } else if (bytes[0] === handshakeRecord) {
-      clearTimeout(late);
+      clearTimeout(timer);
       socket.unshift(bytes);
-      shakeHands();
+      startHandshake();
     } else {
       refusePlain(socket);
       socket.resume();

@@ -10,7 +10,7 @@ export { createLegacyIncrementReader as formerIncrementAt } from "./counter/lega
 export { summaries } from "./summaries.ts";
 
 /** Systems outside the cluster; null if there is none. */
-export type Outside = {
+export type ExternalSystems = {
   /** PostgreSQL, for a copy of events and jobs. */
   readonly databaseUrl: string | null;
   /** A Kubo node that stores this member's files. */
@@ -27,7 +27,7 @@ export type Outside = {
   readonly reputationBook: ReputationBook | null;
 };
 
-export const nothingOutside: Outside = {
+export const noExternalSystems: ExternalSystems = {
   databaseUrl: null,
   ipfsApiUrl: null,
   reputationBook: null,
@@ -42,7 +42,7 @@ type BuiltIn = {
   readonly needs?: readonly string[];
   /** Whether clients may write its keys. Those of the others stay guarded while they are switched off. */
   readonly isOpen?: true;
-  load(outside: Outside): Promise<AnyService>;
+  load(external: ExternalSystems): Promise<AnyService>;
 };
 
 const builtIn: Readonly<Record<string, BuiltIn>> = {
@@ -79,12 +79,15 @@ const builtIn: Readonly<Record<string, BuiltIn>> = {
 };
 
 /** Why these services cannot be switched off; null if they can. */
-export function refuseSwitchingOff(off: readonly string[], outside: Outside): string | null {
+export function validateDisabledServices(
+  off: readonly string[],
+  external: ExternalSystems,
+): string | null {
   const unknown = off.find((name) => !Object.hasOwn(builtIn, name));
   if (unknown !== undefined) {
     return `expected some of ${Object.keys(builtIn).join(", ")}, got ${JSON.stringify(unknown)}`;
   }
-  if (outside.databaseUrl !== null && off.includes("events")) {
+  if (external.databaseUrl !== null && off.includes("events")) {
     return "the mirror needs events: expected DATABASE_URL to be unset as well";
   }
   const lacking = Object.entries(builtIn).flatMap(([name, { needs = [] }]) =>
@@ -95,26 +98,29 @@ export function refuseSwitchingOff(off: readonly string[], outside: Outside): st
   return lacking.length === 0 ? null : `${lacking.join(", ")}: expected both to be off, or neither`;
 }
 
-/** @param off names that `refuseSwitchingOff` accepts */
+/** @param off names that `validateDisabledServices` accepts */
 export async function loadBuiltIn(
-  outside: Outside,
+  external: ExternalSystems,
   off: readonly string[] = [],
 ): Promise<readonly AnyService[]> {
   const services: AnyService[] = [];
   // One after the other, so that their handlers of events have the same order at every start.
   for (const [name, { load }] of Object.entries(builtIn)) {
-    if (!off.includes(name)) services.push(await load(outside));
+    if (!off.includes(name)) services.push(await load(external));
   }
-  if (outside.databaseUrl !== null) {
-    services.push((await import("./mirror/index.ts")).mirrorIn(outside.databaseUrl));
+  if (external.databaseUrl !== null) {
+    services.push((await import("./mirror/index.ts")).mirrorIn(external.databaseUrl));
   }
   if (off.length === 0) return services;
   if (!off.includes("events")) (await import("./events/handlers.ts")).keepEventsFor(off);
-  return [...services, guardOf(off.filter((name) => builtIn[name]?.isOpen !== true))];
+  return [
+    ...services,
+    createDisabledKeysGuard(off.filter((name) => builtIn[name]?.isOpen !== true)),
+  ];
 }
 
 /** A service without calls, which only keeps clients from writing the keys of the absent ones. */
-function guardOf(off: readonly string[]): AnyService {
+function createDisabledKeysGuard(off: readonly string[]): AnyService {
   // Several services share the nonces of signed calls.
   const tables = [...off, "nonces"].map((name) => {
     return [name, table(z.unknown(), { key: serviceKey(name), guarded: true })] as const;

@@ -13,7 +13,7 @@ import { type Domain, sortedJson } from "./typedCall.ts";
 export type Env = Readonly<Record<string, string>>;
 
 /** @param command the command that seals them */
-export function sealedBy(command: string) {
+export function sealedSchema(command: string) {
   const expected = `expected variables as \`${command}\` seals them, in hex: plain ones would be for everybody to read`;
   return z
     .string({ error: expected })
@@ -34,27 +34,33 @@ export type Owner = Domain & { readonly service: Service; readonly owner: string
 /** Padding to a multiple of this hides most of the length. */
 const blockBytes = 256;
 
-/** @param publicKey 32 bytes, hex @throws by its promise: Error for an invalid key */
+/**
+ * Rejects if the key is invalid.
+ * @param publicKey 32 bytes, hex
+ */
 export function sealEnv(env: Env, publicKey: string, owner: Owner): Promise<string> {
   const text = utf8ToBytes(JSON.stringify(env));
   const padded = new Uint8Array(Math.ceil(text.length / blockBytes) * blockBytes).fill(0x20);
   padded.set(text);
-  return seal(hexToBytes(publicKey), padded, boundTo(owner)).then(bytesToHex);
+  return seal(hexToBytes(publicKey), padded, createBinding(owner)).then(bytesToHex);
 }
 
-/** @param privateKey 32 bytes, hex @throws by its promise: Error if it was sealed to another key or owner */
+/**
+ * Rejects if the variables were sealed to another key or owner.
+ * @param privateKey 32 bytes, hex
+ */
 export async function openEnv(sealed: string, privateKey: string, owner: Owner): Promise<Env> {
-  const text = await open(hexToBytes(privateKey), hexToBytes(sealed), boundTo(owner));
+  const text = await open(hexToBytes(privateKey), hexToBytes(sealed), createBinding(owner));
   return variables.parse(JSON.parse(new TextDecoder().decode(text)));
 }
 
-function boundTo({ chainId, contract, service, owner }: Owner) {
+function createBinding({ chainId, contract, service, owner }: Owner) {
   const aad = utf8ToBytes(sortedJson({ chainId, contract, owner }));
   return { info: utf8ToBytes(`dstack-cluster/${service}/env`), aad };
 }
 
 /** The text that a member signs for the key. Without it, somebody in between could substitute their own key. */
-export function wordOnKey(
+export function envKeyStatementText(
   { chainId, contract, service }: Omit<Owner, "owner">,
   publicKey: string,
 ): string {
@@ -64,11 +70,11 @@ export function wordOnKey(
 type Member = Pick<At<never>, "secret" | "sign" | "chain">;
 
 /** Only members have it, and all have the same. */
-export const privateKeyAt = (at: Pick<Member, "secret">): Promise<string> => at.secret("env");
+export const deriveEnvKey = (at: Pick<Member, "secret">): Promise<string> => at.secret("env");
 
 /** The key that owners need for sealing, with a member's signature for it. */
-export async function envKey(at: Member, service: Service): Promise<Response> {
-  const publicKey = bytesToHex(await derivePublicKey(hexToBytes(await privateKeyAt(at))));
-  const word = wordOnKey({ ...at.chain, service }, publicKey);
-  return Response.json({ publicKey, signature: at.sign(word) });
+export async function serveEnvKey(at: Member, service: Service): Promise<Response> {
+  const publicKey = bytesToHex(await derivePublicKey(hexToBytes(await deriveEnvKey(at))));
+  const statement = envKeyStatementText({ ...at.chain, service }, publicKey);
+  return Response.json({ publicKey, signature: at.sign(statement) });
 }

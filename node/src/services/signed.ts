@@ -27,30 +27,34 @@ export const address = z
   .toLowerCase();
 
 /** The fields that such a call has besides its own. */
-export const spoken = {
+export const signatureFields = {
   by: address,
   /** Milliseconds since the Unix epoch, or any number above the address's last nonce. */
   nonce: z.int().min(0),
   signature: z.string().regex(keySignatureShape, "expected a signature of 64 or 65 bytes, in hex"),
 };
-export type Spoken = { readonly by: string; readonly nonce: number; readonly signature: string };
+export type SignatureFields = {
+  readonly by: string;
+  readonly nonce: number;
+  readonly signature: string;
+};
 
 /** The last nonce of each address, shared by all services. */
 export const nonces = table(z.int(), { key: "dstack-cluster/nonces", guarded: true });
 
 type Signed = {
   readonly sent: Sent;
-  readonly body: Spoken;
+  readonly body: SignatureFields;
   readonly cluster: Domain;
   refuse(status: number, code: string, more?: Readonly<Record<string, unknown>>): never;
 };
-type Hearing = Signed & { readonly nonces: WritableRows<number> };
+type SignedCallContext = Signed & { readonly nonces: WritableRows<number> };
 
 /** Refuses the call unless its signature is valid and its nonce is new. @returns the address that signed it */
-export function speakerOf(hearing: Hearing): string {
-  const by = requireSignature(hearing);
-  const { nonces: last, refuse } = hearing;
-  const { nonce } = hearing.body;
+export function authenticateCall(context: SignedCallContext): string {
+  const by = requireSignature(context);
+  const { nonces: last, refuse } = context;
+  const { nonce } = context.body;
   const used = last.get(by) ?? -1;
   const detail = `expected a nonce above ${used}, the last one of ${by}; got ${nonce}`;
   if (nonce <= used) refuse(409, "nonce.used", { detail, last: used });
@@ -69,7 +73,7 @@ export function requireSignature({ sent, body, cluster, refuse }: Signed): strin
     const detail = `a signed call: expected at most ${signedMax} characters of JSON, got ${typed.message.body.length}`;
     refuse(413, "request.tooLarge", { detail });
   }
-  const signer = signerOf(typed, signature);
+  const signer = recoverSigner(typed, signature);
   if (signer !== by) {
     const { chainId, contract } = cluster;
     const detail = `expected ${by}'s signature of "${sent.route}" with the body as it was sent, for ${contract} on chain ${chainId}`;
@@ -78,7 +82,7 @@ export function requireSignature({ sent, body, cluster, refuse }: Signed): strin
   return by;
 }
 
-export type Speech<Body extends object> = {
+export type CallToSign<Body extends object> = {
   /** Method and path, such as "POST /api/v1/jobs/j7/claim". */
   readonly route: string;
   readonly body: Body;
@@ -99,24 +103,24 @@ export type Signer =
 export function signCall<Body extends object>(
   signer: Signer,
   domain: Domain,
-  { route, body, nonce = Date.now() }: Speech<Body>,
-): Body & Spoken {
+  { route, body, nonce = Date.now() }: CallToSign<Body>,
+): Body & SignatureFields {
   const payload = TypedData.getSignPayload(typedCall(domain, { route, body, nonce }));
   const signature =
     typeof signer === "string"
       ? Secp256k1.sign({ payload, privateKey: signer as Hex.Hex })
       : Signature.fromBytes(signer.sign(Hex.toBytes(payload)));
-  return { ...body, by: addressOf(signer), nonce, signature: Signature.toHex(signature) };
+  return { ...body, by: signerAddress(signer), nonce, signature: Signature.toHex(signature) };
 }
 
 /** In lower case. */
-export function addressOf(signer: Signer): string {
+export function signerAddress(signer: Signer): string {
   if (typeof signer !== "string") return signer.address;
   const publicKey = Secp256k1.getPublicKey({ privateKey: signer as Hex.Hex });
   return Address.fromPublicKey(publicKey).toLowerCase();
 }
 
-/** null if the text is no valid signature. */
-export function signerOf(typed: TypedData.encode.Value, text: string): string | null {
+/** null if the text is not a valid signature. */
+export function recoverSigner(typed: TypedData.encode.Value, text: string): string | null {
   return recoverHashSigner(TypedData.getSignPayload(typed), text);
 }

@@ -35,8 +35,17 @@ const call = [
 
 /** The body without the signer's fields. Signatures and jobs' hashes cover this. */
 export function unsigned(body: unknown): unknown {
-  type Spoken = { readonly by?: unknown; readonly nonce?: unknown; readonly signature?: unknown };
-  const { by: _by, nonce: _nonce, signature: _signature, ...rest } = (body ?? {}) as Spoken;
+  type SignatureFields = {
+    readonly by?: unknown;
+    readonly nonce?: unknown;
+    readonly signature?: unknown;
+  };
+  const {
+    by: _by,
+    nonce: _nonce,
+    signature: _signature,
+    ...rest
+  } = (body ?? {}) as SignatureFields;
   return rest;
 }
 

@@ -1,5 +1,5 @@
 import { type ClusterChain, openChain } from "../chain/chain.ts";
-import { registrationOf } from "../chain/contract/registration.ts";
+import { createRegistration } from "../chain/contract/registration.ts";
 import { type Watch, watchChain } from "../chain/contract/watch.ts";
 import { fillPlaceholders } from "../config/placeholders.ts";
 import type { NoteProblem } from "../framework/atMember.ts";
@@ -152,7 +152,7 @@ export function register(
     endpoint,
     peerEndpoint,
     tokenId: config.tokenId,
-    registration: async () => registrationOf(boot, (await prove()).quote),
+    registration: async () => createRegistration(boot, (await prove()).quote),
     onWaiting,
     log: log.child({ part: "enrol" }),
     signal,

@@ -18,7 +18,7 @@ import { toProofJson } from "../runtime/proofs/proof.ts";
 import { aliases, formerIncrementAt } from "../services/load.ts";
 import { makeSalt, sha256Bytes, sha256Chain, sha256Tree } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
-import { walletOf } from "../tee/own/wallet.ts";
+import { createWallet } from "../tee/own/wallet.ts";
 import type { Clients } from "./clients.ts";
 import type { NodeContext } from "./nodeContext.ts";
 
@@ -61,7 +61,7 @@ export async function createMember(
     formerRecordOf: formerIncrementAt(url),
     url,
     secretOf: enclave.secret,
-    shareWallet: (key, rpcUrls) => chain.share(walletOf(Buffer.from(key, "hex")), rpcUrls),
+    shareWallet: (key, rpcUrls) => chain.share(createWallet(Buffer.from(key, "hex")), rpcUrls),
     quotaBytes: context.quotas.memoryBytes,
     diskQuotaBytes: context.quotas.diskBytes,
     snapshotEvery: config.snapshotEvery,
@@ -99,7 +99,7 @@ export function connectServices(
     quoteText: (text) => enclave.quote(sha256(Buffer.from(text))),
     chain: { chainId, contract, confirmations: config.confirmations },
     dependsOn: nodeState.dependencies.add,
-    serve: http.answer,
+    serve: http.fetch,
     streams: () => nodeState.streams,
     catchUp: () => service.query("linearizable", () => undefined),
     carryOut: (request) => service.command(request, true),

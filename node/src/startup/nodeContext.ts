@@ -9,7 +9,7 @@ import type { Attestation } from "../runtime/nodeApi.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import type { Journal, Log } from "../runtime/ports.ts";
 import type { ElectionLog } from "../runtime/report/electionLog.ts";
-import type { AttestationParts } from "../tee/attestation.ts";
+import type { AttestationServices } from "../tee/attestation.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { BootIdentity } from "../transport/identity.ts";
 import type { CallContract } from "../walletSignature.ts";
@@ -44,7 +44,7 @@ export type NodeContext = NodeOptions & {
   watch: Watch | null;
 };
 
-export type NodeAttestation = AttestationParts & {
+export type NodeAttestation = AttestationServices & {
   /** This boot's proof, for clients. */
   readonly present: (nonce: string | null) => Promise<Attestation>;
 };

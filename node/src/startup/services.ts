@@ -5,7 +5,12 @@ import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ClusterError, getErrorMessage } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
-import { loadBuiltIn, nothingOutside, type Outside, refuseSwitchingOff } from "../services/load.ts";
+import {
+  type ExternalSystems,
+  loadBuiltIn,
+  noExternalSystems,
+  validateDisabledServices,
+} from "../services/load.ts";
 
 export type ServicesFault = { readonly code: "services.unusable" };
 export class ServicesError extends ClusterError<ServicesFault> {}
@@ -17,10 +22,10 @@ export class ServicesError extends ClusterError<ServicesFault> {}
  */
 export async function loadServices(
   files: readonly string[],
-  outside: Outside = nothingOutside,
+  outside: ExternalSystems = noExternalSystems,
   off: readonly string[] = [],
 ): Promise<readonly AnyService[]> {
-  const refusal = refuseSwitchingOff(off, outside);
+  const refusal = validateDisabledServices(off, outside);
   if (refusal !== null)
     throw new ServicesError({ code: "services.unusable" }, `SERVICES_OFF: ${refusal}`);
   const builtIn = await loadBuiltIn(outside, off);

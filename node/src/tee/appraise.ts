@@ -96,19 +96,19 @@ export function machineChecks(
   const { composeHash, appId, instanceId, osImageHash } = log.facts;
   const statuses = policy.tcbStatusesAllowed;
   return [
-    within(
+    ruleCheck(
       "TCB status",
       trust.tcbStatus,
       statuses.join(" or "),
       statuses.includes(trust.tcbStatus),
     ),
-    within(
+    ruleCheck(
       "TCB status by contract",
       trust.tcbStatus,
       admission.tcbUpToDateRequired ? "UpToDate" : "any",
       !admission.tcbUpToDateRequired || trust.tcbStatus === "UpToDate",
     ),
-    within(
+    ruleCheck(
       "compose hash",
       composeHash,
       "one that the contract allows",
@@ -116,18 +116,18 @@ export function machineChecks(
     ),
     check("app id", admission.appId, appId ?? "none"),
     check("instance id", record.instanceId, instanceId ?? "none"),
-    within(
+    ruleCheck(
       "OS image",
       osImageHash,
       admission.osImagesRestricted ? "one that the contract allows" : "any",
       admission.osImageAllowed && (osImageHash !== null || !admission.osImagesRestricted),
     ),
-    within("device", pck.deviceId, "one that the contract allows", admission.deviceAllowed),
+    ruleCheck("device", pck.deviceId, "one that the contract allows", admission.deviceAllowed),
     measurementCheck(quote, policy.osMeasurements),
   ];
 }
 
-export function appraisalOf(
+export function toAppraisal(
   { log, pck }: Pick<Evidence, "log" | "pck">,
   trust: TcbState,
 ): Appraisal {
@@ -145,12 +145,12 @@ export function appraisalOf(
 const intelVendorId = "939a7233f79c4ca9940a0db3957f0607";
 const zeros = (bytes: number): string => "00".repeat(bytes);
 
-function within(name: string, actual: string | null, expected: string, ok: boolean): Check {
+function ruleCheck(name: string, actual: string | null, expected: string, ok: boolean): Check {
   return { name, ok, expected, actual: actual ?? "none" };
 }
 
 function factCheck(name: string, value: string | null): Check {
-  return within(name, value, "one before system-ready, of the right length", value !== null);
+  return ruleCheck(name, value, "one before system-ready, of the right length", value !== null);
 }
 
 function digestCheck({ wrongDigest }: EventLog): Check {
@@ -168,7 +168,12 @@ function configCheck(mrConfigId: string, composeHash: string): Check {
   const form = mrConfigId.slice(0, 2);
   if (form === "01") return check("MR config id", `01${composeHash}${zeros(15)}`, mrConfigId);
   const what = mrConfigId === zeros(48) ? "empty" : `of form ${form}, not compared: ${mrConfigId}`;
-  return within("MR config id", what, "empty, of form 01 with the compose hash, or another", true);
+  return ruleCheck(
+    "MR config id",
+    what,
+    "empty, of form 01 with the compose hash, or another",
+    true,
+  );
 }
 
 function measurementCheck(quote: Quote, accepted: readonly OsMeasurements[]): Check {
@@ -181,7 +186,7 @@ function measurementCheck(quote: Quote, accepted: readonly OsMeasurements[]): Ch
       image.rtmr2 === rtmrs[2],
   );
   const actual = `MRTD ${mrTd}, RTMR0 ${rtmrs[0]}, RTMR1 ${rtmrs[1]}, RTMR2 ${rtmrs[2]}`;
-  if (accepted.length === 0) return within("OS measurements", actual, "any", true);
+  if (accepted.length === 0) return ruleCheck("OS measurements", actual, "any", true);
   const names = accepted.map(({ name }) => name).join(" or ");
-  return within("OS measurements", actual, `those of ${names}`, found !== undefined);
+  return ruleCheck("OS measurements", actual, `those of ${names}`, found !== undefined);
 }

@@ -14,7 +14,7 @@ export function check(name: string, expected: string, actual: string): Check {
 }
 
 /** @throws QuoteError quote.rejected for the first check that failed */
-export function rejectFirst(checks: readonly Check[]): void {
+export function requireAllPassed(checks: readonly Check[]): void {
   const failed = checks.find(({ ok }) => !ok);
   if (failed !== undefined) throw rejected(failed.name, failed);
 }

@@ -1,14 +1,15 @@
 /**
- * The freshness of proofs: which block a boot names, and how others derive the proof's age from it. Both are in
- * this file because they must match.
+ * The freshness of proofs: which block a boot names, and how others derive the proof's age from it. Both are in this
+ * file because they must match.
  *
  * A block shows that a quote was not made before it. But where blocks are rare, the age of the block says little: a
- * quote over the newest block is as fresh as the chain allows. So a proof starts to age when a boot would have
- * named a later block. That is measured by the chain's clock, and by how long this machine has known of newer
- * blocks. A host can turn back neither.
+ * quote over the newest block is as fresh as the chain allows. So a proof starts to age when a boot would have named a
+ * later block. That is measured by the chain's clock, and by how long this machine has known of newer blocks. A host
+ * can turn back neither.
  *
- * While the chain is away, its last answers are used. A host could then present a quote that is too old, though never
- * for another key, or one whose image has since been removed from the contract's lists. `graceMs` limits for how long.
+ * While the chain is unreachable, its last results are used. A host could then present a quote that is too old, though
+ * never for another key, or one whose image has since been removed from the contract's lists. `graceMs` limits for how
+ * long.
  */
 import { ClusterError } from "../errors.ts";
 import type { Admission, BootProof, ReadAdmission } from "../runtime/attestation.ts";
@@ -23,14 +24,14 @@ export type Blocks = {
 };
 
 export type Freshness = {
-  /** @throws QuoteError quote.blockUnknown, quote.stale; ChainError after `graceMs` without an answer */
+  /** @throws QuoteError quote.blockUnknown, quote.stale; ChainError after `graceMs` without a response */
   expectFresh(proof: BootProof): Promise<void>;
-  /** @throws ChainError when there is no earlier answer, or the chain is away for too long */
+  /** @throws ChainError when there is no earlier result, or the chain is unreachable for too long */
   readonly admission: ReadAdmission;
   /** The later time of `dateMs` and the newest block, as a host can only turn back the former. */
   timeMs(): number;
   /** Reads the newest block, if the chain can be reached. */
-  look(): Promise<void>;
+  refresh(): Promise<void>;
 };
 
 export type FreshnessOptions = Blocks & {
@@ -38,7 +39,7 @@ export type FreshnessOptions = Blocks & {
   readonly log: Log;
   /** How long a later block than the proof's may have been available. */
   readonly ageMsMax: number;
-  /** How long earlier answers are used after the chain's last one. */
+  /** How long earlier results are used after the chain's last response. */
   readonly graceMs: number;
   /** Milliseconds of a monotonic clock. */
   readonly clockMs?: (() => number) | undefined;
@@ -54,30 +55,33 @@ export function createFreshness(options: FreshnessOptions): Freshness {
   const admissions = new Map<string, Admission>();
   const heights = createKnownHeights(ageMsMax, clockMs);
   let newest: Block | null = null;
-  let answeredMs = Number.NEGATIVE_INFINITY;
+  let respondedMs = Number.NEGATIVE_INFINITY;
 
-  /** null if the chain is away, but not for too long. */
-  async function ask<Value>(question: () => Promise<Value>): Promise<Value | null> {
+  /** null if the chain is unreachable, but not for too long. */
+  async function tryRead<Value>(read: () => Promise<Value>): Promise<Value | null> {
     try {
-      const answer = await question();
-      answeredMs = clockMs();
-      return answer;
+      const result = await read();
+      respondedMs = clockMs();
+      return result;
     } catch (error) {
-      if (!(error instanceof ClusterError) || clockMs() - answeredMs > graceMs) throw error;
+      if (!(error instanceof ClusterError) || clockMs() - respondedMs > graceMs) throw error;
       return null;
     }
   }
 
   async function expectFresh(proof: BootProof): Promise<void> {
     const named = BigInt(proof.blockNumber);
-    const last = await ask(head);
+    const last = await tryRead(head);
     if (last === null) {
-      log.warn({ boot: proof.bootKey }, "the chain is away: a proof's block was not looked up");
+      log.warn(
+        { boot: proof.bootKey },
+        "the chain is unreachable: a proof's block was not checked",
+      );
       return;
     }
-    note(last);
-    // This does not use `ask`: an endpoint that returns the newest block is not away. If it cannot or will not return
-    // this block, as with very old ones, the proof cannot be verified.
+    recordHead(last);
+    // This does not use `tryRead`: an endpoint that returns the newest block is reachable. If it cannot or will not
+    // return this block, as with very old ones, the proof cannot be verified.
     const block = await blockAt(named);
     if (block?.hash !== proof.blockHash) throw blockUnknown(proof);
     // A proof is never older than its block. Where blocks are frequent, this check is enough.
@@ -91,15 +95,15 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     );
   }
 
-  function note(last: Block): void {
+  function recordHead(last: Block): void {
     newest = last;
-    heights.note(last.number);
+    heights.record(last.number);
   }
 
   async function admission(member: Parameters<ReadAdmission>[0]): Promise<Admission> {
     const name = JSON.stringify(member);
-    const answer = await ask(() => readAdmission(member));
-    const known = answer ?? admissions.get(name);
+    const result = await tryRead(() => readAdmission(member));
+    const known = result ?? admissions.get(name);
     // Call it again, for an error with the reason.
     if (known === undefined) return await readAdmission(member);
     admissions.delete(name);
@@ -113,9 +117,9 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     expectFresh,
     admission,
     timeMs: () => Math.max(dateMs(), newest?.timestampMs ?? 0),
-    look: async () => {
-      const last = await ask(head).catch(() => null);
-      if (last !== null) note(last);
+    refresh: async () => {
+      const last = await tryRead(head).catch(() => null);
+      if (last !== null) recordHead(last);
     },
   };
 }
@@ -132,7 +136,7 @@ function blockUnknown({ blockNumber, blockHash }: BootProof): QuoteError {
 const blocksBehindHead = 2n;
 
 /** @throws ChainError */
-export async function blockToName({ head, blockAt }: Blocks): Promise<Block> {
+export async function selectProofBlock({ head, blockAt }: Blocks): Promise<Block> {
   const newest = await head();
   const number = newest.number > blocksBehindHead ? newest.number - blocksBehindHead : 0n;
   return (await blockAt(number)) ?? newest;
@@ -159,7 +163,7 @@ export async function ageByChain(
 
 type KnownHeights = {
   /** Call this with every newest block. */
-  note(height: bigint): void;
+  record(height: bigint): void;
   /** For how many milliseconds the chain has been known to have this height, accurate to `stepMs`; at least 0. */
   knownFor(height: bigint): number;
 };
@@ -172,7 +176,7 @@ function createKnownHeights(stepMs: number, clockMs: () => number): KnownHeights
   /** The newest first. */
   let marks: readonly { readonly height: bigint; readonly atMs: number }[] = [];
   return {
-    note(height) {
+    record(height) {
       const atMs = clockMs();
       // Blocks that a reorganisation has removed do not count.
       const known = marks.map((mark) => (mark.height > height ? { ...mark, height } : mark));

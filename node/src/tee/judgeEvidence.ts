@@ -4,21 +4,21 @@
 import type { Admission, Appraisal } from "../runtime/attestation.ts";
 import {
   admissionChecks,
-  appraisalOf,
   type Evidence,
   type Policy,
   type Presented,
   platformChecks,
   type Reference,
+  toAppraisal,
 } from "./appraise.ts";
-import { rejectFirst } from "./check.ts";
+import { requireAllPassed } from "./check.ts";
 import type { CollateralStore } from "./collateral/collateralStore.ts";
 import type { Freshness } from "./freshness.ts";
 import type { Certificate } from "./quote/certificates.ts";
 import { expectPck, verifyChainOfTrust } from "./quote/chainOfTrust.ts";
 import type { VerifySignatures } from "./quote/quoteSignatures.ts";
 
-export type EvidenceJudge = {
+export type EvidenceVerifier = {
   readonly freshness: Freshness;
   readonly root: Certificate;
   readonly collateral: CollateralStore;
@@ -26,23 +26,23 @@ export type EvidenceJudge = {
   readonly policy: Policy;
 };
 
-/** @throws QuoteError, ChainError, as a rejected promise */
-export async function judgeEvidence(
-  { freshness, root, collateral, verifySignatures, policy }: EvidenceJudge,
+/** Rejects with QuoteError or ChainError. */
+export async function verifyEvidence(
+  { freshness, root, collateral, verifySignatures, policy }: EvidenceVerifier,
   evidence: Evidence<Presented & { readonly quote: string }>,
-  referenceOf: (admission: Admission) => Omit<Reference, "trust" | "policy">,
+  toReference: (admission: Admission) => Omit<Reference, "trust" | "policy">,
 ): Promise<Appraisal> {
   const { proof, pck, log } = evidence;
-  rejectFirst(platformChecks(evidence));
+  requireAllPassed(platformChecks(evidence));
   // Do this before fetching collateral for whatever model the evidence names.
   expectPck(pck, root);
   const usable = await collateral.usable(pck, freshness.timeMs());
-  const question = { ...usable, quote: proof.quote, root: root.x509.toString() };
-  const trust = await verifyChainOfTrust(question, verifySignatures);
+  const trustRequest = { ...usable, quote: proof.quote, root: root.x509.toString() };
+  const trust = await verifyChainOfTrust(trustRequest, verifySignatures);
   const { composeHash, osImageHash } = log.facts;
   const { deviceId } = pck;
   const request = { composeHash: composeHash ?? "", deviceId, osImageHash };
-  const reference = referenceOf(await freshness.admission(request));
-  rejectFirst(admissionChecks(evidence, { ...reference, trust, policy }));
-  return appraisalOf(evidence, trust);
+  const reference = toReference(await freshness.admission(request));
+  requireAllPassed(admissionChecks(evidence, { ...reference, trust, policy }));
+  return toAppraisal(evidence, trust);
 }

@@ -1,5 +1,7 @@
 /**
- * dstack's chain of signatures from the KMS root to the node's key, in the form that the contract
+ * Key derivation: the path from which dstack derives the node's wallet, and the proof that it did.
+ *
+ * The proof is dstack's chain of signatures from the KMS root to the node's key, in the form that the contract
  * verifies: KMS root → app key → derived key. See the contract's `KeyProof`.
  */
 import { secp256k1 } from "@noble/curves/secp256k1";
@@ -9,7 +11,7 @@ import type { MemberId } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
 import type { EnclaveFault, KeyProof } from "../runtime/attestation.ts";
 import { type Check, check } from "./check.ts";
-import { addressOf, compressed, recoverPublicKey } from "./own/wallet.ts";
+import { compressPublicKey, publicKeyToAddress, recoverPublicKey } from "./own/wallet.ts";
 
 export class EnclaveError extends ClusterError<EnclaveFault> {}
 
@@ -30,13 +32,13 @@ export function keyChecks(
   },
 ): readonly Check[] {
   const { wallet, instanceId, appId, kmsRoot, kind } = expected;
-  const purpose = purposeOf(instanceId, kind);
+  const purpose = formatKeyPurpose(instanceId, kind);
   const [derived, app] = [proof.derivedPublicKey, proof.appPublicKey].map(readPublicKey);
-  const byApp = signerOf(derived, (key) => derivedMessage(purpose, key), proof.appSignature);
-  const byKms = signerOf(app, (key) => issuedMessage(appId, key), proof.kmsSignature);
+  const byApp = recoverSigner(derived, (key) => derivedMessage(purpose, key), proof.appSignature);
+  const byKms = recoverSigner(app, (key) => issuedMessage(appId, key), proof.kmsSignature);
   return [
-    check("derived key", wallet, derived == null ? "no key" : addressOf(derived)),
-    check("app key", app == null ? "a key" : addressOf(app), byApp),
+    check("derived key", wallet, derived == null ? "no key" : publicKeyToAddress(derived)),
+    check("app key", app == null ? "a key" : publicKeyToAddress(app), byApp),
     check("KMS root", kmsRoot, byKms),
   ];
 }
@@ -50,25 +52,25 @@ function readPublicKey(text: string): Uint8Array | null {
   }
 }
 
-function signerOf(
+function recoverSigner(
   key: Uint8Array | null | undefined,
-  messageOf: (key: Uint8Array) => Uint8Array,
+  toMessage: (key: Uint8Array) => Uint8Array,
   signature: string,
 ): string {
   if (key == null) return "nobody";
-  const signer = recoverPublicKey(messageOf(key), hexToBytes(signature.slice(2)));
-  return signer === null ? "nobody" : addressOf(signer);
+  const signer = recoverPublicKey(toMessage(key), hexToBytes(signature.slice(2)));
+  return signer === null ? "nobody" : publicKeyToAddress(signer);
 }
 
 /** The message that the app's key signs for a key derived from it. */
 function derivedMessage(purpose: string, derived: Uint8Array): Uint8Array {
-  return keccak_256(utf8ToBytes(`${purpose}:${bytesToHex(compressed(derived))}`));
+  return keccak_256(utf8ToBytes(`${purpose}:${bytesToHex(compressPublicKey(derived))}`));
 }
 
 /** The message that the KMS root signs for an app's key. */
 function issuedMessage(appId: string, app: Uint8Array): Uint8Array {
   const prefix = utf8ToBytes("dstack-kms-issued:");
-  return keccak_256(concatBytes(prefix, hexToBytes(appId), compressed(app)));
+  return keccak_256(concatBytes(prefix, hexToBytes(appId), compressPublicKey(app)));
 }
 
 /**
@@ -78,18 +80,18 @@ function issuedMessage(appId: string, app: Uint8Array): Uint8Array {
  *
  * @param secret hex; null if every instance of the app may derive this one's key
  */
-export function walletKeyOf(
+export function getWalletDerivation(
   instanceId: string,
   secret: string | null,
 ): { path: string; purpose: string } {
   const path = `cluster-node/${instanceId}${secret === null ? "" : `/${secret}`}`;
-  return { path, purpose: purposeOf(instanceId) };
+  return { path, purpose: formatKeyPurpose(instanceId) };
 }
 
 /** The purpose of a key. A key of one kind is never accepted as the other. */
 export type KeyKind = "node" | "workload";
 
-export function purposeOf(instanceId: string, kind: KeyKind = "node"): string {
+export function formatKeyPurpose(instanceId: string, kind: KeyKind = "node"): string {
   return `cluster-${kind}:${instanceId}`;
 }
 
@@ -100,17 +102,17 @@ export type ProvenKey = {
 };
 
 /**
- * @param answer the result of GetKey for `purpose`; signatures are r ‖ s ‖ v with v 0 or 1
+ * @param response the result of GetKey for `purpose`; signatures are r ‖ s ‖ v with v 0 or 1
  * @param appId 20 bytes, hex
  * @throws EnclaveError enclave.malformed when the signatures have another form
  */
 export function proveKey(
-  answer: { readonly key: Uint8Array; readonly signatureChain: readonly Uint8Array[] },
+  response: { readonly key: Uint8Array; readonly signatureChain: readonly Uint8Array[] },
   purpose: string,
   appId: string,
 ): ProvenKey {
-  const derived = secp256k1.getPublicKey(answer.key, false);
-  const [appSignature, kmsSignature] = answer.signatureChain;
+  const derived = secp256k1.getPublicKey(response.key, false);
+  const [appSignature, kmsSignature] = response.signatureChain;
   if (appSignature === undefined || kmsSignature === undefined) {
     throw malformed("its signature chain has fewer than two signatures");
   }
@@ -123,7 +125,7 @@ export function proveKey(
 
   const hex = (bytes: Uint8Array) => `0x${bytesToHex(bytes)}`;
   return {
-    kmsRoot: addressOf(kms),
+    kmsRoot: publicKeyToAddress(kms),
     proof: {
       derivedPublicKey: hex(derived.subarray(1)),
       appPublicKey: hex(app.subarray(1)),

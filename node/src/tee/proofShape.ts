@@ -3,8 +3,8 @@ import { z } from "zod";
 import type { BootProof } from "../runtime/attestation.ts";
 import { QuoteError } from "./quote/quote.ts";
 
-const hexOf = (bytes: number, prefix = "") => new RegExp(`^${prefix}[0-9a-f]{${bytes * 2}}$`);
-const publicKey = z.string().regex(hexOf(64, "0x"), "expected 64 bytes of 0x-hex");
+const hexPattern = (bytes: number, prefix = "") => new RegExp(`^${prefix}[0-9a-f]{${bytes * 2}}$`);
+const publicKey = z.string().regex(hexPattern(64, "0x"), "expected 64 bytes of 0x-hex");
 const dstackSignature = z.string().regex(/^0x[0-9a-f]{128}0[01]$/, "expected 65 bytes of 0x-hex");
 
 /** As returned by the guest agent. */
@@ -24,11 +24,11 @@ export const keyProofSchema = z.object({
 });
 
 const proofSchema = z.object({
-  wallet: z.string().regex(hexOf(20, "0x"), "expected an address in lower case"),
-  bootKey: z.string().regex(hexOf(32), "expected 32 bytes of hex"),
-  tlsKey: z.string().regex(hexOf(32), "expected 32 bytes of hex"),
+  wallet: z.string().regex(hexPattern(20, "0x"), "expected an address in lower case"),
+  bootKey: z.string().regex(hexPattern(32), "expected 32 bytes of hex"),
+  tlsKey: z.string().regex(hexPattern(32), "expected 32 bytes of hex"),
   blockNumber: z.string().regex(/^(0|[1-9][0-9]{0,18})$/, "expected a decimal number"),
-  blockHash: z.string().regex(hexOf(32, "0x"), "expected 32 bytes of 0x-hex"),
+  blockHash: z.string().regex(hexPattern(32, "0x"), "expected 32 bytes of 0x-hex"),
   ...quotedSchema.shape,
   signature: z.string().regex(/^0x[0-9a-f]{128}1[bc]$/, "expected 65 bytes of 0x-hex"),
   keyProof: keyProofSchema,

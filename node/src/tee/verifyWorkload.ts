@@ -6,43 +6,43 @@
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import type { VerifyWorkload, WorkloadProof } from "../runtime/attestation.ts";
-import { check, rejectFirst } from "./check.ts";
+import { check, requireAllPassed } from "./check.ts";
 import { readEventLog } from "./eventLog.ts";
-import { type EvidenceJudge, judgeEvidence } from "./judgeEvidence.ts";
+import { type EvidenceVerifier, verifyEvidence } from "./judgeEvidence.ts";
 import { keyChecks } from "./keyProof.ts";
 import type { Enclave } from "./own/enclave.ts";
-import { addressOf, personalHash, recoverPublicKey } from "./own/wallet.ts";
+import { personalHash, publicKeyToAddress, recoverPublicKey } from "./own/wallet.ts";
 import { readPck } from "./quote/pck.ts";
 import { parseQuote, rejected } from "./quote/quote.ts";
 import { type Cluster, readWorkloadProof, workloadReportData } from "./workload.ts";
 
 /** The returned function throws QuoteError, or ChainError when the contract cannot be read. */
 export function createWorkloadVerification(
-  verifier: EvidenceJudge & { readonly cluster: Cluster },
+  verifier: EvidenceVerifier & { readonly cluster: Cluster },
   own: Pick<Enclave, "appId" | "kmsRoot">,
 ): VerifyWorkload {
   return async (sent, isUser) => {
     const proof = readWorkloadProof(sent);
     const quote = parseQuote(hexToBytes(proof.quote));
     const reportData = workloadReportData(verifier.cluster, proof);
-    rejectFirst([check("report data", bytesToHex(reportData), quote.reportData)]);
+    requireAllPassed([check("report data", bytesToHex(reportData), quote.reportData)]);
     const log = readEventLog(proof.eventLog);
     const { appId, composeHash, instanceId } = log.facts;
     const user = proof.user ?? `${appId}/${composeHash}`;
     // Do the expensive checks only for workloads that would be admitted.
     if (!(await isUser(user))) throw rejected("app and compose hash", notAllowed(user));
-    const presented = { ...proof, wallet: signerOf(proof, reportData) };
+    const presented = { ...proof, wallet: recoverSigner(proof, reportData) };
     const isOwnApp = proof.user !== undefined;
     if (isOwnApp) {
       // This user exists in every cluster, so it takes a key of the app to get any further.
       const holder = { wallet: presented.wallet, instanceId: instanceId ?? "" };
-      rejectFirst([
+      requireAllPassed([
         check("app id", own.appId, appId ?? "none"),
         ...keyChecks(proof.keyProof, { ...own, ...holder, kind: "workload" }),
       ]);
     }
     const evidence = { proof: presented, quote, log, pck: readPck(quote) };
-    await judgeEvidence(verifier, evidence, (admission) => ({
+    await verifyEvidence(verifier, evidence, (admission) => ({
       admission: isOwnApp
         ? admission
         : { ...admission, appId: appId ?? "", composeHashAllowed: true },
@@ -59,8 +59,8 @@ function notAllowed(actual: string) {
 }
 
 /** Returns the signer's address. Checks of the key proof then show whether dstack derived that key. */
-function signerOf({ signature }: WorkloadProof, reportData: Uint8Array) {
+function recoverSigner({ signature }: WorkloadProof, reportData: Uint8Array) {
   const key = recoverPublicKey(personalHash(reportData), hexToBytes(signature.slice(2)));
-  if (key !== null) return addressOf(key);
+  if (key !== null) return publicKeyToAddress(key);
   throw rejected("signature", { expected: "one by a key of dstack's", actual: "none" });
 }

@@ -11,9 +11,9 @@ import * as AbiParameters from "ox/AbiParameters";
 import { z } from "zod";
 import type { WorkloadProof } from "../runtime/attestation.ts";
 import { ownApp } from "../stateMachine/etcd/rights.ts";
-import { proveKey, purposeOf } from "./keyProof.ts";
-import { guestAgent } from "./own/agent.ts";
-import { personalHash, walletOf } from "./own/wallet.ts";
+import { formatKeyPurpose, proveKey } from "./keyProof.ts";
+import { createGuestAgent } from "./own/agent.ts";
+import { createWallet, personalHash } from "./own/wallet.ts";
 import { keyProofSchema, quotedSchema } from "./proofShape.ts";
 import { QuoteError } from "./quote/quote.ts";
 
@@ -55,18 +55,18 @@ export async function proveWorkload(
   cluster: Cluster,
   statement: Statement,
 ): Promise<WorkloadProof> {
-  const agent = guestAgent(endpoint);
+  const agent = createGuestAgent(endpoint);
   const { instanceId, appId } = await agent.info();
-  const purpose = purposeOf(instanceId, "workload");
-  const given = await agent.key("dstack-cluster/workload", purpose);
+  const purpose = formatKeyPurpose(instanceId, "workload");
+  const derived = await agent.key("dstack-cluster/workload", purpose);
   const reportData = workloadReportData(cluster, statement);
   const { publicKey, nonce } = statement;
   return {
     publicKey,
     nonce,
     ...(await agent.quote(reportData)),
-    signature: `0x${bytesToHex(walletOf(given.key).sign(personalHash(reportData)))}`,
-    keyProof: proveKey(given, purpose, appId).proof,
+    signature: `0x${bytesToHex(createWallet(derived.key).sign(personalHash(reportData)))}`,
+    keyProof: proveKey(derived, purpose, appId).proof,
   };
 }
 

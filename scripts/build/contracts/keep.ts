@@ -6,7 +6,7 @@ import { deflateRawSync } from "node:zlib";
 import * as Hex from "ox/Hex";
 import { currentBuild } from "../../contracts/builds/build.ts";
 import { membershipBytecode } from "../../contracts/membership.bytecode.ts";
-import { say } from "../../lib/terminal.ts";
+import { printLine } from "../../lib/terminal.ts";
 
 const [release = ""] = process.argv.slice(2);
 if (!/^[0-9a-f]{8}$/.test(release)) {
@@ -36,7 +36,7 @@ writeFileSync(
 export const membership = "${pack(membershipBytecode)}";
 `,
 );
-say(
+printLine(
   "kept: run `npm run format`, and add it to `released` in scripts/contracts/builds/build.ts " +
     "and to `builds` in test/support/releasedMembership.ts",
 );

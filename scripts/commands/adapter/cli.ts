@@ -45,7 +45,7 @@ export function command(): Command {
       ["adapter --image …@sha256:… --budget 2", "spends at most two ether on jobs"],
       ["adapter --origin http://localhost:3000", "for a frontend"],
     ],
-    ends: ["stopped", "failed to start"],
+    exitMeanings: ["stopped", "failed to start"],
   });
   return withCluster(adapter)
     .option("--key <file>", "the owner's private key; created if missing", "adapter.key")

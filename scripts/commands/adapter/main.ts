@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
-import { say } from "../../lib/terminal.ts";
+import { printLine } from "../../lib/terminal.ts";
 import { withBudget } from "../../operations/adapter/budget.ts";
 import { createLeaseRenewer } from "../../operations/adapter/leases.ts";
 import { createPayments, reportHalfPostedJobs } from "../../operations/adapter/payments.ts";
@@ -17,7 +17,7 @@ import { type AdapterOptions, command } from "./cli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = command().parse(args, { from: "user" }).opts<AdapterOptions>();
-  const { close, ...document } = await openAdapter(options, say);
+  const { close, ...document } = await openAdapter(options, printLine);
   const text = `${document.url} signs as ${document.address}, until Ctrl-C.`;
   return { exitCode: exitCodes.done, document, text, rest: stopRequested().then(close) };
 }

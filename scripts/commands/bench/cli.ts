@@ -51,7 +51,7 @@ export function command(): Command {
       ["bench --scale", "tests large stores, and etcd too if it is installed"],
       ["bench --scale keys,leases --size 0.01", "runs two of those tests at 1% of their size"],
     ],
-    ends: ["the benchmark finished", "it failed"],
+    exitMeanings: ["the benchmark finished", "it failed"],
   });
   const options = [
     new Option("--seconds <count>", "how long each load runs")

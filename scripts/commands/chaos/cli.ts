@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { allFaults } from "../../lab/chaos/faults/all.ts";
 import type { Fault } from "../../lab/chaos/faults/fault.ts";
-import { containersLack } from "../../lab/subject.ts";
+import { unsupportedInContainers } from "../../lab/subject.ts";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import { basePortMax } from "../../target/ports.ts";
@@ -52,7 +52,7 @@ export function command(): Command {
       ["chaos --each", "injects each fault once"],
       ["chaos --docker", "uses containers; needs Docker Engine 25 and Compose 2.24"],
     ],
-    ends: ["all checks passed", "a violation was found, or the cluster did not start"],
+    exitMeanings: ["all checks passed", "a violation was found, or the cluster did not start"],
   });
   const options = [
     new Option("--docker", "run the nodes as containers instead of processes").default(false),
@@ -109,7 +109,9 @@ function formatFaultList(): string {
   return allFaults
     .map(({ name, about, beyond, needs }) => {
       const remark = beyond === true ? " (beyond the fault model)" : "";
-      const limit = needs.some((ability) => containersLack.has(ability)) ? " (not --docker)" : "";
+      const limit = needs.some((ability) => unsupportedInContainers.has(ability))
+        ? " (not --docker)"
+        : "";
       return `  ${name.padEnd(16)} ${about}${remark}${limit}`;
     })
     .join("\n");

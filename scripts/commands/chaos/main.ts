@@ -10,21 +10,24 @@ import { run } from "../../lab/chaos/run.ts";
 import { drawSchedule, type PlannedFault } from "../../lab/chaos/schedule/schedule.ts";
 import { startContainers } from "../../lab/containers/subject.ts";
 import { startProcesses } from "../../lab/processes/subject.ts";
-import type { Ability, Subject, SubjectOptions } from "../../lab/subject.ts";
-import { containersLack } from "../../lab/subject.ts";
+import type { Capability, ClusterUnderTest, ClusterUnderTestOptions } from "../../lab/subject.ts";
+import { unsupportedInContainers } from "../../lab/subject.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { say, screen } from "../../lib/terminal.ts";
-import { findBasePort, whileBuildingMs } from "../../target/ports.ts";
+import { humanStream, printLine } from "../../lib/terminal.ts";
+import { buildReservationMs, findBasePort } from "../../target/ports.ts";
 import { type ChaosOptions, parseChaosOptions } from "./cli.ts";
 
 type Backend = {
-  readonly start: (options: SubjectOptions, signal: AbortSignal) => Promise<Subject>;
+  readonly start: (
+    options: ClusterUnderTestOptions,
+    signal: AbortSignal,
+  ) => Promise<ClusterUnderTest>;
   /** The abilities that this kind of subject lacks, and why. Schedules leave out faults that need them. */
-  readonly lacks: ReadonlyMap<Ability, string>;
+  readonly lacks: ReadonlyMap<Capability, string>;
 };
 
 const processes: Backend = { start: startProcesses, lacks: new Map() };
-const containers: Backend = { start: startContainers, lacks: containersLack };
+const containers: Backend = { start: startContainers, lacks: unsupportedInContainers };
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseChaosOptions(args);
@@ -44,7 +47,9 @@ export async function main(args: readonly string[]): Promise<Result> {
     durationMs: seconds * 1_000,
     each,
   });
-  say(`seed ${seed}: ${schedule.length} faults on ${nodeCount} nodes, ${options.clients} clients`);
+  printLine(
+    `seed ${seed}: ${schedule.length} faults on ${nodeCount} nodes, ${options.clients} clients`,
+  );
   if (options.dryRun) {
     const document = { seed, schedule: plainSchedule(schedule) };
     return { exitCode: exitCodes.done, document, text: describeSchedule(schedule) };
@@ -64,12 +69,12 @@ async function runSchedule(
   const folder = await createRunFolder(options);
   const interrupt = interruption();
   const notes: string[] = [];
-  const line = createProgressLine(screen());
+  const line = createProgressLine(humanStream());
   const subject = await selectBackend(options).start(
     {
       dataDir: folder,
       nodeCount,
-      basePort: options.basePort ?? (await findBasePort(nodeCount, whileBuildingMs)),
+      basePort: options.basePort ?? (await findBasePort(nodeCount, buildReservationMs)),
       nodeEnvironment: chaosEnvironment,
       report: (note) => void notes.push(note),
     },
@@ -77,7 +82,7 @@ async function runSchedule(
   );
   let keepDisks = options.keepDisks;
   try {
-    for (const [ability, why] of subject.lacks) say(`no faults of ${ability}: ${why}`);
+    for (const [ability, why] of subject.unsupported) printLine(`no faults of ${ability}: ${why}`);
     const done = await run({
       subject,
       schedule,
@@ -95,7 +100,7 @@ async function runSchedule(
     const verdict = decideVerdict(judgement);
     keepDisks ||= verdict !== "passed";
     const exitCode = exitCodeByVerdict[verdict];
-    const text = `${formatSummary(report, screen().columns ?? 100)}\nkept in ${folder}`;
+    const text = `${formatSummary(report, humanStream().columns ?? 100)}\nkept in ${folder}`;
     return { exitCode, document, text };
   } finally {
     line.clear();

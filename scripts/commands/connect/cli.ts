@@ -4,7 +4,7 @@ import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { IdentityFiles } from "../../operations/connect/identity.ts";
 import type { ConnectOptions } from "../../operations/connect/options.ts";
-import { verifyOptionsOf, withVerifyOptions } from "../verify/cli.ts";
+import { readVerifyOptions, withVerifyOptions } from "../verify/cli.ts";
 
 type ParsedOptions = Partial<IdentityFiles> & {
   readonly port: number;
@@ -56,7 +56,7 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
   }
   const identity = cert === undefined || key === undefined ? null : { cert, key };
   // One member that is down must not cut clients off from the others.
-  return { ...verifyOptionsOf(connect), port, identity, own, quorum: true, verbose: false };
+  return { ...readVerifyOptions(connect), port, identity, own, quorum: true, verbose: false };
 }
 
 function rejectMixedOptions(connect: Command, isOwn: boolean): void {
@@ -93,7 +93,7 @@ export function command(): Command {
       ["connect 0x… --cert workload.pem --key workload-key.pem", "signs in as a workload"],
       ["connect --own 8080 --secret postgres", "beside a node, in a member's CVM"],
     ],
-    ends: ["stopped", "no quorum passed verification, or the chain is unreachable"],
+    exitMeanings: ["stopped", "no quorum passed verification, or the chain is unreachable"],
   });
   return withVerifyOptions(connect)
     .option(

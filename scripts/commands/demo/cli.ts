@@ -14,7 +14,7 @@ export function command(): Command {
       "Runs a scenario end to end on a temporary cluster. In `work`, a job with " +
       "an input is funded on a chain, run by a worker, confirmed, and paid against a proof, while the leader is killed twice.",
     examples: [["demo work", "takes about a minute"]],
-    ends: ["the demo succeeded", "it failed"],
+    exitMeanings: ["the demo succeeded", "it failed"],
   })
     .argument("<scenario>", "the scenario to run: work", parseScenario)
     .option(

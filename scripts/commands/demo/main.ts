@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as Value from "ox/Value";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
-import { keyIn } from "../../lib/key.ts";
-import { say } from "../../lib/terminal.ts";
+import { loadOrCreateKey } from "../../lib/key.ts";
+import { printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
 import { createAccount } from "../../operations/jobs/account.ts";
@@ -34,7 +34,7 @@ const requestTimeoutMs = 5_000;
 export async function main(args: readonly string[]): Promise<Result> {
   const { image } = command().parse(args, { from: "user" }).opts<DemoOptions>();
   const folder = await mkdtemp(join(tmpdir(), "dstack-cluster-demo-"));
-  const log = (sentence: string) => say(`${elapsed()} ${sentence}`);
+  const log = (sentence: string) => printLine(`${elapsed()} ${sentence}`);
   const dataDir = join(folder, "cluster");
   const basePort = await findBasePort(nodeCount);
   log("starting a three-node cluster on a local chain");
@@ -130,8 +130,8 @@ async function runScenario(
   await killLeader(cluster, log);
   const { paid } = await settleJob(creator, id);
   const after = await createAccount(
-    await keyIn(join(folder, "worker.key")),
-    rpcEndpoint(rpcUrl, 0, requestTimeoutMs),
+    await loadOrCreateKey(join(folder, "worker.key")),
+    createRpcEndpoint(rpcUrl, 0, requestTimeoutMs),
   ).balance();
   if (after - before !== reward)
     throw new Error(`the worker got ${after - before} wei, not ${reward}`);

@@ -8,7 +8,7 @@ import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
-import { complain, say } from "../../lib/terminal.ts";
+import { complain, printLine } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
@@ -100,7 +100,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
     };
   }
   if (devices === "any" && options.device.length > 0) {
-    say("Each --device is allowed already, as any is; --no-any-device allows no others.");
+    printLine("Each --device is allowed already, as any is; --no-any-device allows no others.");
   }
   const exitCode = problems.length === 0 ? exitCodes.done : exitCodes.notDone;
   const founderSigns = await findFounderSigner(rpc, deployment.founder, {
@@ -114,7 +114,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
     const more = deployment.creation === undefined ? proposal : [addressText];
     return { exitCode, document: plan, text: [planSummary, ...later, ...more].join("\n") };
   }
-  say(planSummary);
+  printLine(planSummary);
   const own = filterSendable(steps, signer);
   if (own.length > 0 && !options.yes) {
     const question = `Send ${own.length} of these ${steps.length}, for at most ${formatEther(totalCost(own, price))}?`;
@@ -128,7 +128,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   // The blocks of a development chain become final only if somebody mines more.
   const waits = options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
   const viewBefore = waits ? await readKmsView(rpc, app, "latest") : null;
-  const left = [...(await sendSteps(rpc, others, { signer, tell: say })), ...forVotes];
+  const left = [...(await sendSteps(rpc, others, { signer, tell: printLine })), ...forVotes];
   const contractExists = isDeployed || signer !== null;
   // It is created once: even if an endpoint does not show it one day, it must not be created again.
   if (contractExists) await writeDeployment(dir, { ...deployment, creation: undefined });
@@ -159,12 +159,12 @@ async function waitUntilFinal(
   const view = await readKmsView(rpc, app, "latest");
   if (view === viewBefore) {
     const final = await readKmsView(rpc, app, "finalized").catch((error: unknown) => {
-      say(`${rpc.name} cannot tell whether earlier changes are final: ${reasonOf(error)}`);
+      printLine(`${rpc.name} cannot tell whether earlier changes are final: ${reasonOf(error)}`);
     });
     if (final === view) return true;
   }
-  say("All is sent. Ctrl-C does no harm now, and --no-wait skips what follows.");
-  const problem = await awaitFinality(rpc, app, { tell: say });
+  printLine("All is sent. Ctrl-C does no harm now, and --no-wait skips what follows.");
+  const problem = await awaitFinality(rpc, app, { tell: printLine });
   if (problem !== null) complain(`error: ${problem}; \`doctor --wait\` waits on`);
   return problem === null;
 }

@@ -9,9 +9,9 @@ import {
   readPort,
   type SpecOptions,
 } from "../../operations/deployments/specOptions.ts";
-import type { Standards } from "../../operations/verify/options.ts";
+import type { AttestationPolicy } from "../../operations/verify/options.ts";
 import { withClusterOptions } from "../../target/options.ts";
-import { type GivenStandards, standardsOf, withStandards } from "../verify/cli.ts";
+import { type AttestationOptions, toMilliseconds, withAttestationOptions } from "../verify/cli.ts";
 
 type Named = { readonly name: string };
 type WithTimeout = Named & { readonly timeout: number };
@@ -35,7 +35,7 @@ export type Task =
   | ({ readonly kind: "scale"; readonly replicas: number } & WithTimeout)
   | { readonly kind: "plan" | "diff"; readonly image?: string; readonly given: SpecOptions }
   | { readonly kind: "book"; readonly owner?: string; readonly key: string }
-  | ({ readonly kind: "evidence"; readonly standards: Standards } & Named);
+  | ({ readonly kind: "evidence"; readonly standards: AttestationPolicy } & Named);
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseDeploymentOptions(args: readonly string[]): Where & { readonly task: Task } {
@@ -176,10 +176,10 @@ export function command(onTask: OnTask = () => undefined): Command {
     .action((name: string, options: { port?: Port }) =>
       onTask({ kind: "forward", name, ...options }),
     );
-  withStandards(
+  withAttestationOptions(
     addNamedCommand(deployment, "evidence", "compare what the members run with the specification"),
-  ).action((name: string, options: GivenStandards) =>
-    onTask({ kind: "evidence", name, standards: standardsOf(options) }),
+  ).action((name: string, options: AttestationOptions) =>
+    onTask({ kind: "evidence", name, standards: toMilliseconds(options) }),
   );
   deployment
     .command("book")
@@ -231,7 +231,7 @@ export function imageCommand(): Command {
       ["run migrate:1 --restart never", "runs a task once, to completion"],
       ["run --file web.json", "reads the specification from a file"],
     ],
-    ends: [
+    exitMeanings: [
       "all replicas are healthy, or the task has completed",
       "a replica is unhealthy or failed",
     ],

@@ -3,7 +3,7 @@ import { RefusedError } from "../../../node/client/index.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
-import { complain, say } from "../../lib/terminal.ts";
+import { complain, printLine } from "../../lib/terminal.ts";
 import { followBook } from "../../operations/deployments/book.ts";
 import { findHostNameWarnings } from "../../operations/deployments/composeNames.ts";
 import { formatDiff } from "../../operations/deployments/diff.ts";
@@ -152,7 +152,7 @@ async function showLogs(
   if (task.follow === true) {
     // The member refuses an unknown replica, which would otherwise look like one that has ended.
     if (replica !== undefined) await cluster.text(`${path}/output?${query}`);
-    const following = follow(cluster, { ...task, say, complain });
+    const following = follow(cluster, { ...task, say: printLine, complain });
     return { document: { name }, rest: Promise.race([following, stopRequested()]) };
   }
   const text = await cluster.text(`${path}/logs?${query}`);

@@ -29,7 +29,7 @@ export function command(): Command {
       ["doctor --wait", "first waits until Phala Cloud's KMS sees the last change"],
       ["doctor --json", "prints JSON"],
     ],
-    ends: ["no check failed", "a check failed"],
+    exitMeanings: ["no check failed", "a check failed"],
   });
   return withLocalOptions(doctor)
     .option("--dir <folder>", "the folder written by `deploy`", folder, "deployment")

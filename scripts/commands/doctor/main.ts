@@ -1,11 +1,11 @@
 /** Checks all that a cluster depends on, and reports what fails and how to fix it. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { readDatabase, withPassword } from "../../../node/src/config/values.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { patient } from "../../lib/patientEndpoint.ts";
+import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
 import { complain } from "../../lib/terminal.ts";
 import { type Address, type Bytes32, fileNames } from "../../operations/deploy/deployment.ts";
 import { awaitFinality, toApp } from "../../operations/deploy/finality.ts";
@@ -77,9 +77,9 @@ async function checkDstackCluster(
   const { rpcUrls, rpcQuorum, anchorEveryMs, dstackEndpoint, databaseUrl, dockerSocket } = config;
   const timeoutMs = timeout * 1_000;
   const contract = config.contractAddress as Address;
-  const endpoints = rpcUrls.map((url, at) => rpcEndpoint(url, at, timeoutMs));
+  const endpoints = rpcUrls.map((url, at) => createRpcEndpoint(url, at, timeoutMs));
   const composeHash = deployment === null ? null : await readComposeHash(dir);
-  const rpc = patient(await findResponsiveEndpoint(endpoints), timeoutMs);
+  const rpc = withRateLimitRetries(await findResponsiveEndpoint(endpoints), timeoutMs);
   const isInCvm = deployment === null;
   const app = deployment && toApp(deployment, contract, composeHash === null ? [] : [composeHash]);
   const needsFinality = wait || (!isInCvm && hasPhalaKms(deployment.chainId));

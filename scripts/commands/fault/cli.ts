@@ -1,7 +1,7 @@
 /** The command line of `fault`. */
 
 import { type Command, Option } from "commander";
-import type { Action, FaultOptions } from "../../lab/faults/action.ts";
+import type { FaultAction, FaultOptions } from "../../lab/faults/action.ts";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import { withLocalOptions } from "../../target/options.ts";
@@ -49,7 +49,7 @@ const examples = [
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseFaultOptions(args: readonly string[]): FaultOptions {
-  let action: Action | null = null;
+  let action: FaultAction | null = null;
   const fault = command((chosen) => {
     action = chosen;
   });
@@ -60,13 +60,13 @@ export function parseFaultOptions(args: readonly string[]): FaultOptions {
   return { ...rest, project: compose, dataDirIsDefault, action };
 }
 
-export function command(onAction: (action: Action) => void = () => undefined): Command {
+export function command(onAction: (action: FaultAction) => void = () => undefined): Command {
   const fault = newCommand({
     name: "fault",
     description: "Injects one fault into a running cluster.",
     notes,
     examples,
-    ends: ["done", "refused, failed or no reaction in time"],
+    exitMeanings: ["done", "refused, failed or no reaction in time"],
   });
   withLocalOptions(fault)
     .addOption(new Option("--no-wait", "do not wait until the cluster has reacted"))

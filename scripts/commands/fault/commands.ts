@@ -1,17 +1,23 @@
 /** The subcommands of `fault`, and the action that each requests. */
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
-import type { Action, LeverAct, NodeAct, Partition, Target } from "../../lab/faults/action.ts";
-import { targetOf } from "../../lab/faults/targets.ts";
+import type {
+  EnvironmentFault,
+  FaultAction,
+  NodeFault,
+  Partition,
+  Target,
+} from "../../lab/faults/action.ts";
+import { parseTarget } from "../../lab/faults/targets.ts";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { readDuration } from "../../lib/duration.ts";
 import { linkDelayMsMax, type RpcBehaviour } from "../../local/control/words.ts";
 
-type OnAction = (action: Action) => void;
+type OnAction = (action: FaultAction) => void;
 
 const blocksMax = 200;
 const blockTimeSecondsMax = 3_600;
 
-const nodeActs: readonly (readonly [act: NodeAct, about: string])[] = [
+const nodeActs: readonly (readonly [act: NodeFault, about: string])[] = [
   ["kill", "kill a node with SIGKILL; it stays down until it is restarted"],
   ["pause", "freeze a node with SIGSTOP"],
   ["resume", "unfreeze a node with SIGCONT (default: all that are paused)"],
@@ -34,7 +40,7 @@ export function addNodeCommands(command: Command, onAction: OnAction): void {
 }
 
 export function addInjectionCommands(command: Command, onAction: OnAction): void {
-  const inject = (target: Target, act: LeverAct) =>
+  const inject = (target: Target, act: EnvironmentFault) =>
     onAction({ kind: "lever", act, targets: [target] });
   command
     .command("partition")
@@ -54,13 +60,13 @@ export function addInjectionCommands(command: Command, onAction: OnAction): void
   command
     .command("slow")
     .description("delay a node's messages to and from the others; 0 removes the delay")
-    .argument("<target>", "a node", targetOf)
+    .argument("<target>", "a node", parseTarget)
     .argument("<ms>", "the delay in each direction", (text) => wholeNumber(text, 0, linkDelayMsMax))
     .action((target: Target, delayMs: number) => inject(target, { kind: "slow", delayMs }));
   command
     .command("lossy")
     .description("drop a percentage of a node's packets; 0 stops the loss")
-    .argument("<target>", "a node", targetOf)
+    .argument("<target>", "a node", parseTarget)
     .argument("<percent>", "the loss in each direction", (text) => wholeNumber(text, 0, 100))
     .action((target: Target, lossPercent: number) =>
       inject(target, { kind: "lossy", lossPercent }),
@@ -68,7 +74,7 @@ export function addInjectionCommands(command: Command, onAction: OnAction): void
   command
     .command("clock")
     .description("shift a node's wall clock by an offset; 0 resets it")
-    .argument("<target>", "a node", targetOf)
+    .argument("<target>", "a node", parseTarget)
     .argument("<offset>", "such as +1h, -30m, 90s or 2d", readDuration)
     // Otherwise -30m would be taken for an option.
     .allowUnknownOption()
@@ -89,11 +95,14 @@ const rpcBehaviours = [
   "late-logs",
 ] as const satisfies readonly RpcBehaviour[];
 
-function addRpcCommands(command: Command, inject: (target: Target, act: LeverAct) => void): void {
+function addRpcCommands(
+  command: Command,
+  inject: (target: Target, act: EnvironmentFault) => void,
+): void {
   command
     .command("lies")
     .description("make a node's RPC endpoint return false data")
-    .argument("<target>", "a node", targetOf)
+    .argument("<target>", "a node", parseTarget)
     .addArgument(new Argument("[about]", "the data to falsify").choices(lies).default("mandate"))
     .action((target: Target, about: (typeof lies)[number]) =>
       inject(target, {
@@ -106,7 +115,7 @@ function addRpcCommands(command: Command, inject: (target: Target, act: LeverAct
     .description(
       "make a node's RPC endpoint fail or misbehave like a real provider; `true` restores it",
     )
-    .argument("<target>", "a node", targetOf)
+    .argument("<target>", "a node", parseTarget)
     .addArgument(new Argument("<how>", "the endpoint's behaviour").choices(rpcBehaviours))
     .action((target: Target, behaviour: (typeof rpcBehaviours)[number]) =>
       inject(target, { kind: "rpc", behaviour }),
@@ -119,7 +128,7 @@ function targetsArgument(optional: boolean): Argument {
 
 /** @param earlier the targets so far; undefined, commander's default, at the first word */
 function collectTargets(text: string, earlier: readonly Target[] | undefined): readonly Target[] {
-  return [...(earlier ?? []), targetOf(text)];
+  return [...(earlier ?? []), parseTarget(text)];
 }
 
 export function addChainCommands(command: Command, onAction: OnAction): void {
@@ -186,7 +195,7 @@ export function addOtherCommands(command: Command, onAction: OnAction): void {
 }
 
 function parseSingleTarget(text: string): Target {
-  const target = targetOf(text);
+  const target = parseTarget(text);
   if (target !== "all") return target;
   throw new InvalidArgumentError("Expected one node: follower, or a number.");
 }

@@ -1,18 +1,22 @@
 /** `fault`: causes one fault, and shows how the cluster reacts. */
 
 import type { Breakable } from "../../lab/faultInjector.ts";
-import type { Action } from "../../lab/faults/action.ts";
-import { carryOut } from "../../lab/faults/carryOut.ts";
+import type { FaultAction } from "../../lab/faults/action.ts";
+import { executeFault } from "../../lab/faults/carryOut.ts";
 import { collectElection, formatStep, watchForNewLeader } from "../../lab/faults/election.ts";
 import { openCluster } from "../../lab/faults/open.ts";
-import { type Expected, missingIn, outdatedIn } from "../../lab/faults/reaction.ts";
+import {
+  type ExpectedState,
+  findOutdatedNodes,
+  findUnmetExpectation,
+} from "../../lab/faults/reaction.ts";
 import { observeStartingState } from "../../lab/faults/startingState.ts";
-import { comparisonTable, memberTable } from "../../lab/faults/table.ts";
+import { formatComparisonTable, formatMemberTable } from "../../lab/faults/table.ts";
 import { type Observation, observeNode } from "../../lab/observation.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
-import { say } from "../../lib/terminal.ts";
-import { becomes } from "../../lib/wait.ts";
+import { printLine } from "../../lib/terminal.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import { parseFaultOptions } from "./cli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
@@ -24,7 +28,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const timed = (line: string) => `${elapsed(Date.now() - faultMs)} ${line}`;
   const logStep = (line: string) => {
     steps.push(line);
-    say(timed(line));
+    printLine(timed(line));
   };
   const cluster = await openCluster(options, logStep);
   // `heal` expects a broken cluster, and should not wait for it to recover.
@@ -32,13 +36,13 @@ export async function main(args: readonly string[]): Promise<Result> {
     ? cluster.observe()
     : observeStartingState(cluster.observe));
   faultMs = Date.now();
-  const expected = await carryOut(action, { cluster, before, say: logStep });
+  const expected = await executeFault(action, { cluster, before, log: logStep });
   const { note } = expected;
-  if (note !== null) say(timed(note));
+  if (note !== null) printLine(timed(note));
   const fault = { fault: action, steps, note, before };
   if (!wait) {
     const after = await cluster.observe();
-    const text = `\n${comparisonTable(before, after)}\n`;
+    const text = `\n${formatComparisonTable(before, after)}\n`;
     return { exitCode: exitCodes.done, document: { ...fault, after }, text };
   }
 
@@ -54,7 +58,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const election = await collectElection(after, faultMs, serving);
   const document = { ...fault, after, election };
   // The steps of an election already show what has changed.
-  const table = serving === null ? comparisonTable(before, after) : memberTable(after);
+  const table = serving === null ? formatComparisonTable(before, after) : formatMemberTable(after);
   const text = [...election.map(formatStep), "", table, ""].join("\n");
   if (missing !== null) {
     const error = `the cluster has not settled after ${timeout} s: ${missing}`;
@@ -68,15 +72,19 @@ export async function main(args: readonly string[]): Promise<Result> {
   };
 }
 
-type Goal = { readonly action: Action; readonly expected: Expected; readonly cluster: Breakable };
+type Goal = {
+  readonly action: FaultAction;
+  readonly expected: ExpectedState;
+  readonly cluster: Breakable;
+};
 
 async function findMissing(
   observation: Observation,
   { action, expected, cluster }: Goal,
 ): Promise<string | null> {
-  const missing = missingIn(observation, expected);
+  const missing = findUnmetExpectation(observation, expected);
   if (missing !== null || action.kind !== "take-back") return missing;
-  return outdatedIn(observation, (await cluster.chain.mandates()).at(-1) ?? 0);
+  return findOutdatedNodes(observation, (await cluster.chain.mandates()).at(-1) ?? 0);
 }
 
 /**
@@ -93,7 +101,7 @@ async function waitForReaction(
   let after = await observe();
   let missing = await missingFrom(after);
   let inspectedAtMs = performance.now();
-  await becomes(async () => {
+  await pollUntil(async () => {
     if (performance.now() - inspectedAtMs < inspectIntervalMs) {
       const nodes = await Promise.all(after.nodes.map(observeNode));
       if ((await missingFrom({ ...after, nodes })) !== null) return false;

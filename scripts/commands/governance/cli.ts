@@ -51,7 +51,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
       ["governance vote 8412… for", "votes with the tokens staked before the vote began"],
       ["governance carry 8412… --wait", "executes it after the vote and the delay"],
     ],
-    ends: ["done", "it failed, or another account has to send the transaction"],
+    exitMeanings: ["done", "it failed, or another account has to send the transaction"],
   });
   const governance = withCluster(unnamed)
     .argument("[address]", "the ClusterGovernance contract (default: the local cluster's)", address)

@@ -85,7 +85,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
       ["job confirm c1", "accepts the result"],
       ["job settle c1", "pays the worker, or refunds the creator"],
     ],
-    ends: ["done", "it failed; the output shows the completed steps"],
+    exitMeanings: ["done", "it failed; the output shows the completed steps"],
   });
   const job = withMarket(bare);
   addPost(job, onTask);

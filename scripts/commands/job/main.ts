@@ -1,6 +1,6 @@
 /** `job`: posts, shows, reviews and settles paid jobs, and publishes worker reputations on other chains. */
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { complain, say } from "../../lib/terminal.ts";
+import { complain, printLine } from "../../lib/terminal.ts";
 import { cancelJob } from "../../operations/jobs/cancel.ts";
 import { showLog } from "../../operations/jobs/logs.ts";
 import { openJobs, openReadOnly, openToSign, type Where } from "../../operations/jobs/open.ts";
@@ -35,7 +35,7 @@ async function runTask(where: Where, task: Task): Promise<TaskOutput> {
     }
     case "logs": {
       const { market } = await openReadOnly(where);
-      return { document: await showLog(market, task, { print: say, remark: complain }) };
+      return { document: await showLog(market, task, { print: printLine, remark: complain }) };
     }
     case "schedules":
       return listSchedules((await openReadOnly(where)).market);
@@ -48,7 +48,7 @@ async function runTask(where: Where, task: Task): Promise<TaskOutput> {
       const { wanted } = task;
       await readJobFiles(wanted);
       if (wanted.notBefore !== undefined) requireFilesKept(wanted, wanted.notBefore);
-      const posted = await postJob(await openJobs(where), wanted, say);
+      const posted = await postJob(await openJobs(where), wanted, printLine);
       const awaited =
         wanted.after || wanted.notBefore ? "its turn, and then for a worker" : "a worker";
       const text =
@@ -59,7 +59,7 @@ async function runTask(where: Where, task: Task): Promise<TaskOutput> {
     case "series": {
       const starts = computeStartTimes(task, task.wanted);
       await readJobFiles(task.wanted);
-      return postSeries(await openJobs(where), task.wanted, starts, say);
+      return postSeries(await openJobs(where), task.wanted, starts, printLine);
     }
     case "confirm":
     case "dispute":

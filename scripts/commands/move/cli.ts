@@ -50,7 +50,7 @@ export function command(): Command {
       ],
       ["move --from OLD --to NEW --rpc URL", "copies the data"],
     ],
-    ends: ["everything is copied", "something blocks the move, or is left to do"],
+    exitMeanings: ["everything is copied", "something blocks the move, or is left to do"],
   })
     .option("--from <url>", "a member of the old cluster", httpUrl)
     .option("--to <url>", "a member of the new cluster", httpUrl)

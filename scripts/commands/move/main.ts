@@ -7,7 +7,7 @@
  */
 import { z } from "zod";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { mention } from "../../lib/terminal.ts";
+import { printProgress } from "../../lib/terminal.ts";
 import { type Access, missingGrants, readAccess } from "../../operations/move/access.ts";
 import { type Cluster, isSameChain, openCluster } from "../../operations/move/cluster.ts";
 import {
@@ -94,7 +94,7 @@ async function validateClusters(
 async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<MoveFindings> {
   const sharesChain = await isSameChain(old, next);
   const record = await validateClusters(old, next, sharesChain);
-  mention("Reading both clusters.");
+  printProgress("Reading both clusters.");
   const unsettled = await findUnsettled(old);
   const { governance, missing } = await planGovernance(old, next, sharesChain);
   const [sourceContent, targetContent] = await Promise.all([readContent(old), readContent(next)]);
@@ -130,7 +130,7 @@ async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<
   if (findBlockers(found, options).length > 0) return { ...found, state: "blocked" };
   if (options.dryRun) return { ...found, state: "ready" };
 
-  mention("Copying.");
+  printProgress("Copying.");
   for (const { path, body } of missingGrants(sourceContent.access, targetContent.access)) {
     await next.etcd.ask(path, body);
   }

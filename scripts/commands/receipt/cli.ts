@@ -32,7 +32,7 @@ export function command(): Command {
       ["receipt - --rpc URL --contract 0x…", "for another cluster, from standard input"],
       ["receipt receipt.json --roster roster.json", "offline, against a saved roster"],
     ],
-    ends: ["it is valid", "it is invalid, or the chain is unreachable"],
+    exitMeanings: ["it is valid", "it is invalid, or the chain is unreachable"],
   });
   // It asks no member.
   return withClusterOptions(receipt, { url: null, cluster: null })

@@ -32,7 +32,7 @@ export function command(): Command {
         "with only the required variables",
       ],
     ],
-    ends: ["the file was written", "it failed"],
+    exitMeanings: ["the file was written", "it failed"],
   })
     .argument(
       "<NAME=value...>",

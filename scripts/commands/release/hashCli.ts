@@ -39,7 +39,7 @@ export function command(): Command {
         "prints the call that allows the hash",
       ],
     ],
-    ends: ["done", "refused, or the contract was not updated"],
+    exitMeanings: ["done", "refused, or the contract was not updated"],
   })
     .argument("<file>", "the app-compose.json as it is deployed; - for standard input")
     .option("--strict", "fail unless the hash pins what runs and whom it trusts", false)

@@ -40,7 +40,7 @@ export function command(): Command {
       ["release --version 0.1.0 --build ghcr.io/owner/name --oci image.tar", "builds and records"],
       ["release --check 0.1.0", "builds it again, and compares"],
     ],
-    ends: ["recorded or reproduced", "it failed, or the build differs"],
+    exitMeanings: ["recorded or reproduced", "it failed, or the build differs"],
   })
     .option("--version <version>", "the release's version, as in package.json", parseVersion)
     .option("--build <name>", "build the image, to be pushed under this name", parseImageName)

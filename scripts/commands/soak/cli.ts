@@ -26,31 +26,35 @@ export function command(): Command {
   const name = new Date().toISOString().replaceAll(":", "-");
   const soak = newCommand({
     name: "soak",
-    description: "Runs a cluster under a steady load and looks for what grows. Ctrl-C ends early.",
+    description:
+      "Runs a cluster under a steady load and looks for leaks. Ctrl-C ends the run early.",
     examples: [
-      ["soak --hours 24", "a day"],
-      ["soak --restarts 10", "an hour, one node after another restarted every 10 minutes"],
+      ["soak --hours 24", "runs for a day"],
+      ["soak --restarts 10", "runs for an hour, restarting the next node every 10 minutes"],
     ],
-    ends: ["all is well", "something grew, was lost or failed"],
+    exitMeanings: ["all checks passed", "a leak, a lost write or a failure"],
   });
   const options = [
-    new Option("--hours <hours>", "how long, such as 0.5 or 24")
-      .argParser((text) => positive(text, 10_000))
+    new Option("--hours <hours>", "how long to run, such as 0.5 or 24")
+      .argParser((text) => parsePositive(text, 10_000))
       .default(1),
     new Option("--nodes <count>", `members, 1 to ${nodeCountMax}`)
       .argParser((text) => wholeNumber(text, 1, nodeCountMax))
       .default(3),
-    new Option("--clients <count>", "each writes some 20 times a second, and reads now and then")
+    new Option(
+      "--clients <count>",
+      "concurrent clients; each writes about 20 times a second and reads occasionally",
+    )
       .argParser((text) => wholeNumber(text, 1, 256))
       .default(8),
     new Option("--sample-every <seconds>", "how often every node is sampled")
-      .argParser((text) => positive(text, 3_600))
+      .argParser((text) => parsePositive(text, 3_600))
       .default(10),
     new Option("--restarts [minutes]", "restart one node after another, at this interval")
-      .argParser((text) => positive(text, 10_000))
+      .argParser((text) => parsePositive(text, 10_000))
       .preset("10")
       .default(null),
-    new Option("--base-port <port>", "node1's port (default: free ones)").argParser((text) =>
+    new Option("--base-port <port>", "node1's port (default: any free ports)").argParser((text) =>
       wholeNumber(text, 1_024, 65_000),
     ),
     new Option("--out <dir>", "the folder for the samples").default(resolve(".soak", name)),
@@ -59,7 +63,7 @@ export function command(): Command {
   return soak;
 }
 
-function positive(text: string, max: number): number {
+function parsePositive(text: string, max: number): number {
   const value = /^\d{1,5}(?:\.\d{1,6})?$/.test(text) ? Number(text) : Number.NaN;
   if (value > 0 && value <= max) return value;
   throw new InvalidArgumentError(`Expected a number above 0, up to ${max}.`);

@@ -1,22 +1,27 @@
 /**
- * A long run: a cluster under a steady load, sampled at intervals. It finds what shows in hours,
- * not in tests: memory, handles, files or delays that grow, and writes that are lost.
+ * A soak test: runs a cluster under a steady load, and samples it at intervals. It finds problems that take hours to
+ * show: growing memory, handles, files or latency, and lost writes.
  */
 import { createWriteStream, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { makeFolder } from "../../../node/src/folder.ts";
-import { counterAt, startLoad } from "../../lab/soak/load.ts";
+import { createCounterClient, startLoad } from "../../lab/soak/load.ts";
 import { sampleNode } from "../../lab/soak/sampler.ts";
 import { type Sample, series } from "../../lab/soak/series.ts";
-import { accountsOf, findingsOf, isWell, warmUpOf } from "../../lab/soak/verdict.ts";
+import {
+  analyzeSamples,
+  auditWrites,
+  computeWarmUpSeconds,
+  hasPassed,
+} from "../../lab/soak/verdict.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { complain, say } from "../../lib/terminal.ts";
+import { complain, printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
 import { findBasePort } from "../../target/ports.ts";
 import { parseSoakOptions, type SoakOptions } from "./cli.ts";
-import { reportOf } from "./report.ts";
+import { formatReport } from "./report.ts";
 
 const settleMs = 60_000;
 const serveMs = 60_000;
@@ -26,15 +31,15 @@ const msPerMinute = 60_000;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseSoakOptions(args);
-  const early = endEarly();
+  const interrupted = abortOnSignal();
   const dataDir = join(options.out, "cluster");
   await makeFolder(options.out);
   let cluster: Cluster | null = null;
   try {
     const { nodes: nodeCount } = options;
     const basePort = options.basePort ?? (await findBasePort(nodeCount));
-    cluster = await startCluster({ dataDir, basePort, nodeCount, report: say }, early);
-    const result = await soak(cluster, options, early);
+    cluster = await startCluster({ dataDir, basePort, nodeCount, report: printLine }, interrupted);
+    const result = await soak(cluster, options, interrupted);
     await cluster.stop();
     // After a failure, the nodes' logs are kept: they say what went wrong.
     if (result.exitCode === exitCodes.done) rmSync(dataDir, { recursive: true, force: true });
@@ -44,12 +49,16 @@ export async function main(args: readonly string[]): Promise<Result> {
   }
 }
 
-async function soak(cluster: Cluster, options: SoakOptions, early: AbortSignal): Promise<Result> {
+async function soak(
+  cluster: Cluster,
+  options: SoakOptions,
+  interrupted: AbortSignal,
+): Promise<Result> {
   const urls = () => cluster.nodes.map(({ url }) => url);
-  const { value: before } = await counterAt(urls()).call("GET /counter");
+  const { value: before } = await createCounterClient(urls()).call("GET /counter");
   const load = startLoad(urls, options.clients);
   const ending = new AbortController();
-  const signal = AbortSignal.any([early, ending.signal]);
+  const signal = AbortSignal.any([interrupted, ending.signal]);
   const startedMs = performance.now();
   const sinceStart = () => (performance.now() - startedMs) / msPerSecond;
   const watching = Promise.all([
@@ -58,21 +67,21 @@ async function soak(cluster: Cluster, options: SoakOptions, early: AbortSignal):
   ]);
   // A failure there ends the run. It is thrown where `watching` is awaited.
   watching.catch(() => ending.abort());
-  const wholeMs = options.hours * secondsPerHour * msPerSecond;
-  await delay(wholeMs, undefined, { signal }).catch(() => complain("\nending early"));
+  const durationMs = options.hours * secondsPerHour * msPerSecond;
+  await delay(durationMs, undefined, { signal }).catch(() => complain("\nending early"));
   ending.abort();
   const [samples, restarts] = await watching;
   const seconds = sinceStart();
   await cluster.waitUntilServing(serveMs);
   const outcome = await load.stop(settleMs);
-  const { value: after } = await counterAt(urls()).call("GET /counter");
-  const accounts = accountsOf(outcome, before, after);
-  const warmUpSeconds = warmUpOf(seconds);
-  const findings = findingsOf(samples, warmUpSeconds);
+  const { value: after } = await createCounterClient(urls()).call("GET /counter");
+  const accounts = auditWrites(outcome, before, after);
+  const warmUpSeconds = computeWarmUpSeconds(seconds);
+  const findings = analyzeSamples(samples, warmUpSeconds);
   const run = { seconds, warmUpSeconds, samples: samples.length, restarts };
-  const report = reportOf(run, findings, accounts);
+  const report = formatReport(run, findings, accounts);
   writeFileSync(join(options.out, "report.txt"), `${report}\n`);
-  const exitCode = isWell(findings, accounts) ? exitCodes.done : exitCodes.notDone;
+  const exitCode = hasPassed(findings, accounts) ? exitCodes.done : exitCodes.notDone;
   const drifts = findings.map((each) => ({ ...each, growthMax: series[each.name].growthMax }));
   const document = { folder: options.out, ...run, writes: accounts, series: drifts };
   return { exitCode, document, text: `\n${report}\n\nsamples are in ${options.out}` };
@@ -99,7 +108,7 @@ async function keepSampling(
 }
 
 /** The first Ctrl-C ends the run with its report, the second ends the process. */
-function endEarly(): AbortSignal {
+function abortOnSignal(): AbortSignal {
   const abort = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.once(signal, () => abort.abort(new Error(`ended by ${signal}`)));

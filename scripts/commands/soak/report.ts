@@ -1,7 +1,7 @@
 /** Formats the verdict for people. */
 
 import { series } from "../../lab/soak/series.ts";
-import type { Accounts, Finding } from "../../lab/soak/verdict.ts";
+import type { Finding, WriteAudit } from "../../lab/soak/verdict.ts";
 import { columns } from "../../lib/columns.ts";
 
 export type Run = {
@@ -11,15 +11,15 @@ export type Run = {
   readonly restarts: number;
 };
 
-export function reportOf(run: Run, findings: readonly Finding[], accounts: Accounts): string {
+export function formatReport(run: Run, findings: readonly Finding[], accounts: WriteAudit): string {
   const { acknowledged, retries, open, before, after, verdict } = accounts;
   return [
-    `${duration(run.seconds)} under load, ${run.samples} samples, ${run.restarts} restarts; ` +
-      `drift is judged without the first ${duration(run.warmUpSeconds)} of each boot`,
+    `${formatDuration(run.seconds)} under load, ${run.samples} samples, ${run.restarts} restarts; ` +
+      `drift is judged without the first ${formatDuration(run.warmUpSeconds)} of each boot`,
     "",
     ...columns([
       ["series", "node", "from", "to", "unit", "per hour", "growth", "bound", "verdict"],
-      ...findings.map(rowOf),
+      ...findings.map(toRow),
     ]),
     "",
     `writes: ${acknowledged} acknowledged, ${retries} sent again, ${open} left open; the counter ` +
@@ -27,7 +27,7 @@ export function reportOf(run: Run, findings: readonly Finding[], accounts: Accou
   ].join("\n");
 }
 
-function rowOf({ node, name, drift, grows }: Finding): readonly string[] {
+function toRow({ node, name, drift, grows }: Finding): readonly string[] {
   const { about, unit, growthMax } = series[name];
   if (drift === null) return [about, node, "-", "-", unit, "-", "-", String(growthMax), "too few"];
   const { from, to, perHour, growth } = drift;
@@ -52,7 +52,7 @@ function signed(value: number): string {
   return `${value > 0 ? "+" : ""}${fixed(value)}`;
 }
 
-function duration(seconds: number): string {
+function formatDuration(seconds: number): string {
   if (seconds < 120) return `${seconds.toFixed(0)} s`;
   const minutes = seconds / 60;
   return minutes < 120 ? `${minutes.toFixed(0)} min` : `${(minutes / 60).toFixed(1)} h`;

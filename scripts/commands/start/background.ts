@@ -1,6 +1,6 @@
 /**
- * `--detach`: starts a second starter that stays in the background. The one in the terminal passes
- * on its messages until the cluster serves.
+ * `--detach`: starts a second starter process that stays in the background. The one in the terminal relays its messages
+ * until the cluster serves.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { appendFileSync } from "node:fs";
@@ -11,13 +11,13 @@ import type { Layout } from "../../target/layout.ts";
 
 const program = fileURLToPath(new URL("../../main.ts", import.meta.url));
 
-/** The result for programs and people, once a cluster serves. */
-export type Serving = Pick<Result, "document" | "text">;
+/** The command's output once a cluster serves. */
+export type ServingOutput = Pick<Result, "document" | "text">;
 
 /** A message from the starter in the background to the one in the terminal. */
-type Word =
+type BackgroundMessage =
   | { readonly kind: "line"; readonly text: string }
-  | { readonly kind: "serving"; readonly serving: Serving }
+  | { readonly kind: "serving"; readonly serving: ServingOutput }
   | { readonly kind: "failed"; readonly reason: string };
 
 /**
@@ -28,16 +28,16 @@ type Word =
 export function startInBackground(
   args: readonly string[],
   say: (line: string) => void,
-): Promise<Serving> {
+): Promise<ServingOutput> {
   const child = fork(program, ["start", ...args, "--in-background"], {
     detached: true,
     stdio: "ignore",
   });
-  return new Promise<Serving>((resolve, reject) => {
-    child.on("message", (word: Word) => {
-      if (word.kind === "line") say(word.text);
-      else if (word.kind === "serving") resolve(word.serving);
-      else reject(new StartError(word.reason));
+  return new Promise<ServingOutput>((resolve, reject) => {
+    child.on("message", (message: BackgroundMessage) => {
+      if (message.kind === "line") say(message.text);
+      else if (message.kind === "serving") resolve(message.serving);
+      else reject(new StartError(message.reason));
     });
     child.once("exit", () => reject(new StartError("the starter in the background has ended")));
   }).finally(() => detach(child));
@@ -46,44 +46,44 @@ export function startInBackground(
 /** The background starter's side of the connection. */
 export type Foreground = {
   say(line: string): void;
-  /** Ends the wait of the terminal's starter. Resolves once it has been told, if it can be. */
-  release(serving: Serving): Promise<void>;
+  /** Lets the terminal's starter exit. Resolves once the message is sent, or cannot be. */
+  release(serving: ServingOutput): Promise<void>;
   /** Reports that the cluster does not serve, or has failed since. */
   fail(reason: string): Promise<void>;
-  /** Aborted if the terminal's starter ends before its release. */
-  readonly deserted: AbortSignal;
+  /** Aborted if the terminal's starter exits before it is released. */
+  readonly disconnected: AbortSignal;
 };
 
 /** Lines go to the terminal as long as it listens, and to a log from then on. */
-export function foregroundOf(layout: Layout): Foreground {
-  const desertion = new AbortController();
+export function connectToForeground(layout: Layout): Foreground {
+  const disconnection = new AbortController();
   let released = false;
   process.once("disconnect", () => {
-    if (!released) desertion.abort();
+    if (!released) disconnection.abort();
   });
   return {
     say(line) {
-      if (process.connected) void tell({ kind: "line", text: line });
+      if (process.connected) void sendToForeground({ kind: "line", text: line });
       else log(layout, line);
     },
     release(serving) {
       released = true;
-      return tell({ kind: "serving", serving });
+      return sendToForeground({ kind: "serving", serving });
     },
     async fail(reason) {
       if (released) log(layout, `error: ${reason}`);
       released = true;
-      await tell({ kind: "failed", reason });
+      await sendToForeground({ kind: "failed", reason });
     },
-    deserted: desertion.signal,
+    disconnected: disconnection.signal,
   };
 }
 
-/** The other side may be gone by now. Then nobody needs the message. */
-function tell(word: Word): Promise<void> {
+/** The other side may have exited. The message is then dropped. */
+function sendToForeground(message: BackgroundMessage): Promise<void> {
   return new Promise((resolve) => {
     if (process.send === undefined || !process.connected) resolve();
-    else process.send(word, undefined, undefined, () => resolve());
+    else process.send(message, undefined, undefined, () => resolve());
   });
 }
 
@@ -91,7 +91,7 @@ function log(layout: Layout, line: string): void {
   try {
     appendFileSync(layout.log("starter"), `${new Date().toISOString()} ${line}\n`);
   } catch {
-    // Even without its log, the starter has to look after its processes.
+    // Even without its log, the starter has to supervise its processes.
   }
 }
 

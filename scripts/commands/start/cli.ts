@@ -18,7 +18,7 @@ export type StartOptions = Wishes & {
   readonly inBackground: boolean;
 };
 
-type Parsed = Omit<StartOptions, keyof Wishes> & {
+type ParsedOptions = Omit<StartOptions, keyof Wishes> & {
   readonly nodes?: number;
   readonly basePort?: number;
   readonly tls?: boolean;
@@ -29,12 +29,12 @@ const blockTimeSecondsMax = 3_600;
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseStartOptions(args: readonly string[]): StartOptions {
-  const parsed = command().parse(args, { from: "user" }).opts<Parsed>();
+  const parsed = command().parse(args, { from: "user" }).opts<ParsedOptions>();
   const { nodes: nodeCount, blockTime: blockTimeSeconds, ...rest } = parsed;
   // Otherwise each node would report it, some ten seconds later.
   const { SERVICES: files = "" } = process.env;
   const missing = files.split(",").find((file) => file && !existsSync(file));
-  if (missing) throw new UsageError(`SERVICES: expected a file, and ${missing} is none here`);
+  if (missing) throw new UsageError(`SERVICES: expected a file, but ${missing} does not exist`);
   return { ...rest, nodeCount, blockTimeSeconds };
 }
 
@@ -43,35 +43,34 @@ export function command(): Command {
     name: "start",
     description: "Starts a whole cluster on this machine: chain, guest agents, contract, nodes.",
     examples: [
-      ["start", "three nodes, until Ctrl-C; the next start resumes them"],
-      ["start --nodes 5 --detach", "five, in the background"],
-      ["start --fresh --tls", "from nothing, with TLS for clients"],
+      ["start", "runs three nodes until Ctrl-C; the next start resumes them"],
+      ["start --nodes 5 --detach", "runs five nodes in the background"],
+      ["start --fresh --tls", "deletes the old data, and serves clients over TLS"],
       ["start --faults", "lets `fault` cut and slow links as well"],
     ],
-    ends: ["it was stopped, or serves with --detach", "it cannot start"],
+    exitMeanings: ["stopped, or running with --detach", "failed to start"],
   });
   const options = [
     new Option(
       "--nodes <count>",
-      `how many, 1 to ${nodeCountMax} (default: as before, else 3)`,
+      `the number of nodes, 1 to ${nodeCountMax} (default: as before, else 3)`,
     ).argParser((text) => wholeNumber(text, 1, nodeCountMax)),
     new Option(
       "--base-port <port>",
       "node1's port; the others count up from it (default: as before, else 8081)",
     ).argParser((text) => wholeNumber(text, 1_024, basePortMax)),
-    new Option("--tls", "nodes speak TLS with clients, each by a key that its quote names"),
-    new Option("--no-tls", "they speak plain HTTP (default: as before, else this)"),
+    new Option("--tls", "serve clients over TLS, each node with the key in its quote"),
+    new Option("--no-tls", "serve plain HTTP (default: as before, else plain HTTP)"),
     dataDirOption("where the cluster keeps its data"),
-    new Option("--fresh", "throw the data away and start over").default(false),
+    new Option("--fresh", "delete the data and start over").default(false),
     new Option("--detach", "leave it running in the background; `stop` ends it").default(false),
     new Option(
       "--block-time <seconds>",
-      "a block every so often (default: one per transaction)",
+      "mine a block at this interval (default: one per transaction)",
     ).argParser((text) => wholeNumber(text, 1, blockTimeSecondsMax)),
-    new Option(
-      "--faults",
-      "`fault` can also cut, slow, clone, lie to and set the clocks of nodes",
-    ).default(false),
+    new Option("--faults", "let `fault` inject network, clock, RPC and clone faults").default(
+      false,
+    ),
     new Option(
       "--no-governance",
       "do not set up votes and paid jobs, so that a new store is empty, at revision 1",

@@ -1,6 +1,6 @@
 /**
- * Lets deadlines of jobs pass on the local chain, whose clock moves only with a block. It makes empty blocks only while
- * a job has not ended, because the chain keeps each of them.
+ * Advances the local chain's clock, which moves only with a block, so that job deadlines pass. It mines empty blocks
+ * only while a job is open, because the chain stores every block.
  */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { get } from "../../target/request.ts";
@@ -9,10 +9,10 @@ type Nodes = { readonly nodes: readonly { readonly url: string }[] };
 
 /** Members report the chain's time no more often than every 30 s. */
 const everyMs = 15_000;
-const answerMsMax = 2_000;
-const ended = ["confirmed", "cancelled", "failed", "expired"];
+const responseTimeoutMs = 2_000;
+const finalStatuses = ["confirmed", "cancelled", "failed", "expired"];
 
-export function keepClockForJobs(cluster: Nodes, rpc: Endpoint): NodeJS.Timeout {
+export function advanceClockForJobs(cluster: Nodes, rpc: Endpoint): NodeJS.Timeout {
   // Faults may have stopped the chain on purpose.
   return setInterval(() => tick(cluster, rpc).catch(() => undefined), everyMs).unref();
 }
@@ -20,13 +20,13 @@ export function keepClockForJobs(cluster: Nodes, rpc: Endpoint): NodeJS.Timeout 
 export async function tick({ nodes }: Nodes, rpc: Pick<Endpoint, "call">): Promise<void> {
   for (const { url } of nodes) {
     const path = "/api/v1/jobs/stats/overview?consistency=local";
-    const answer = await get(url + path, answerMsMax).catch(() => null);
-    if (answer?.status !== 200) continue;
-    const { byStatus } = JSON.parse(answer.text) as { byStatus: Record<string, number> };
-    const isAwaited = Object.entries(byStatus).some(
-      ([status, count]) => count > 0 && !ended.includes(status),
+    const response = await get(url + path, responseTimeoutMs).catch(() => null);
+    if (response?.status !== 200) continue;
+    const { byStatus } = JSON.parse(response.text) as { byStatus: Record<string, number> };
+    const hasOpenJob = Object.entries(byStatus).some(
+      ([status, count]) => count > 0 && !finalStatuses.includes(status),
     );
-    if (isAwaited && (await rpc.call("anvil_getAutomine", [])) === true)
+    if (hasOpenJob && (await rpc.call("anvil_getAutomine", [])) === true)
       await rpc.call("evm_mine", []);
     return;
   }

@@ -8,18 +8,18 @@
 import { writeFile } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { complain, say } from "../../lib/terminal.ts";
-import { becomes } from "../../lib/wait.ts";
+import { complain, printLine } from "../../lib/terminal.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import { readContractFile } from "../../local/chain/contractFile.ts";
 import { serves, whyNotServing } from "../../local/node.ts";
 import { get } from "../../target/request.ts";
-import { keepClockForJobs } from "./clock.ts";
+import { advanceClockForJobs } from "./clock.ts";
 import { type DevelopmentChain, followDeploymentBook, followGovernance } from "./governance.ts";
 import { formatReadyMessage } from "./readyMessage.ts";
 
-const answerMsMax = 30_000;
+const responseTimeoutMs = 30_000;
 const pollMs = 500;
 const explainEveryMs = 30_000;
 const eventsReadMsMax = 60_000;
@@ -54,15 +54,15 @@ async function main(settings: z.infer<typeof environmentSchema>): Promise<void> 
   const contract = readContractFile(contractFile);
   if (contract === null) throw new Error(`${contractFile} is missing: the set-up has not run`);
   await waitUntilServing(urls);
-  const counter = await get(`${urls[0]}/counter?consistency=local`, answerMsMax);
+  const counter = await get(`${urls[0]}/counter?consistency=local`, responseTimeoutMs);
   const needsToken = counter.status === unauthorized;
   if (!needsToken) await followContracts({ rpcUrl, deployment: { contract } }, urls[0]);
   const nodeUrls = await Promise.all(urls.map(fetchPublishedUrl));
   const chainPort = settings.PUBLISHED_CHAIN_PORT;
-  say(formatReadyMessage({ nodeUrls, chainPort, contract, needsToken }));
+  printLine(formatReadyMessage({ nodeUrls, chainPort, contract, needsToken }));
   await writeFile(settings.READY_FILE, "");
   const nodes = urls.map((url) => ({ url }));
-  keepClockForJobs({ nodes }, rpcEndpoint(rpcUrl, 0, answerMsMax)).ref();
+  advanceClockForJobs({ nodes }, createRpcEndpoint(rpcUrl, 0, responseTimeoutMs)).ref();
 }
 
 /** Has no time limit: the health check has one, and a cluster that starts late still needs its contracts. */
@@ -73,17 +73,19 @@ async function waitUntilServing(urls: readonly string[]): Promise<void> {
     const waiting = urls.find((_, position) => !serving[position]);
     if (waiting === undefined) return;
     if (performance.now() - explainedMs > explainEveryMs) {
-      say(`Waiting for ${new URL(waiting).hostname}: ${await whyNotServing(waiting)}`);
+      printLine(`Waiting for ${new URL(waiting).hostname}: ${await whyNotServing(waiting)}`);
       explainedMs = performance.now();
     }
     await pause(pollMs);
   }
 }
 
-/** The cluster is useful without these contracts, so a failure is reported and ends nothing. */
+/** The cluster is useful without these contracts, so a failure is only reported. */
 async function followContracts(chain: DevelopmentChain, member: string): Promise<void> {
   const warn = (what: string, command: string) => (error: unknown) =>
-    say(`The nodes do not follow ${what}: ${reasonOf(error)}. Run: npx dstack-cluster ${command}`);
+    printLine(
+      `The nodes do not follow ${what}: ${reasonOf(error)}. Run: npx dstack-cluster ${command}`,
+    );
   await followDeploymentBook(chain, member).catch(warn("the deployment book", "deployment book"));
   await followGovernance(chain, member)
     .then(() => waitUntilGovernanceIsRead(member))
@@ -93,17 +95,17 @@ async function followContracts(chain: DevelopmentChain, member: string): Promise
 /** The token and the parameters each have an event from their creation. */
 async function waitUntilGovernanceIsRead(member: string): Promise<void> {
   async function isRead(): Promise<boolean> {
-    const { status, text } = await get(`${member}/api/v1/events/summary/stats`, answerMsMax);
+    const { status, text } = await get(`${member}/api/v1/events/summary/stats`, responseTimeoutMs);
     if (status !== ok) return false;
     const { sources } = statsSchema.parse(JSON.parse(text));
     return ["clustertoken", "clusterparams"].every((name) => (sources[name]?.total ?? 0) > 0);
   }
-  if (await becomes(isRead, eventsReadMsMax)) return;
+  if (await pollUntil(isRead, eventsReadMsMax)) return;
   throw new Error(`they have not read its events within ${eventsReadMsMax / 1_000} s`);
 }
 
 /** The URL under which clients outside the containers reach the node. */
 async function fetchPublishedUrl(url: string): Promise<string> {
-  const { text } = await get(`${url}/status`, answerMsMax);
+  const { text } = await get(`${url}/status`, responseTimeoutMs);
   return statusSchema.parse(JSON.parse(text)).node.endpoint;
 }

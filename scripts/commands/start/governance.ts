@@ -1,9 +1,12 @@
-/** Has a cluster follow the contracts that its chain has from the start, so that votes and deployments take effect. */
+/**
+ * Makes a cluster follow the contracts that its development chain starts with, so that votes and deployments take
+ * effect.
+ */
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
-import { becomes } from "../../lib/wait.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import { findJobBookSource, sources, toEventSource } from "../../operations/governance/sources.ts";
 import { type Answer, get, put } from "../../target/request.ts";
 
@@ -13,7 +16,7 @@ export type DevelopmentChain = {
 };
 
 /** A call may wait for a leader. */
-const answerMsMax = 30_000;
+const responseTimeoutMs = 30_000;
 const leaderMsMax = 30_000;
 const [ok, unauthorized, notFound, unavailable] = [200, 401, 404, 503];
 
@@ -21,25 +24,28 @@ const [ok, unauthorized, notFound, unavailable] = [200, 401, 404, 503];
  * Does not wait until members have read it. Keeps the sources that an earlier start or a user has set.
  *
  * @param member the member's URL
- * @throws Error with the reason against it
+ * @throws Error with the reason why it cannot follow
  */
 export async function followGovernance(
   { rpcUrl, deployment: { contract } }: DevelopmentChain,
   member: string,
 ): Promise<void> {
-  const urlOf = (name: string) => `${member}/api/v1/events/sources/${name}`;
+  const sourceUrl = (name: string) => `${member}/api/v1/events/sources/${name}`;
   const isUnknown = async (name: string) =>
-    (await onceAvailable(() => get(urlOf(name), answerMsMax))).status === notFound;
+    (await retryWhileUnavailable(() => get(sourceUrl(name), responseTimeoutMs))).status ===
+    notFound;
   if (!(await isUnknown("clusterparams"))) return;
   const { SUSPECT_AFTER_MS: own } = process.env;
   if (own !== undefined) {
-    throw new Error("SUSPECT_AFTER_MS is set, and what votes say would count in its place");
+    throw new Error("SUSPECT_AFTER_MS is set, and the governed value would override it");
   }
 
-  const rpc = rpcEndpoint(rpcUrl, 0, answerMsMax);
+  const rpc = createRpcEndpoint(rpcUrl, 0, responseTimeoutMs);
   const parts = await readGovernanceAddresses(rpc, await findDevelopmentGovernance(rpc, contract));
   const follow = async (name: string, source: object) => {
-    const { status, text } = await onceAvailable(() => put(urlOf(name), source, answerMsMax));
+    const { status, text } = await retryWhileUnavailable(() =>
+      put(sourceUrl(name), source, responseTimeoutMs),
+    );
     if (status === unauthorized) throw new Error("permissions are on, and it takes a --token");
     if (status !== ok) throw new Error(`${name}: ${status} ${text}`);
   };
@@ -53,22 +59,28 @@ export async function followDeploymentBook(
   member: string,
 ): Promise<void> {
   const url = `${member}/api/v1/events/sources/deploymentbook`;
-  if ((await onceAvailable(() => get(url, answerMsMax))).status !== notFound) return;
-  const { address } = await findDevelopmentBook(rpcEndpoint(rpcUrl, 0, answerMsMax), contract);
+  if ((await retryWhileUnavailable(() => get(url, responseTimeoutMs))).status !== notFound) return;
+  const { address } = await findDevelopmentBook(
+    createRpcEndpoint(rpcUrl, 0, responseTimeoutMs),
+    contract,
+  );
   const events = deploymentBookAbi.filter(({ type }) => type === "event");
   const source = { address, events, startBlock: 0 };
-  const { status, text } = await onceAvailable(() => put(url, source, answerMsMax));
+  const { status, text } = await retryWhileUnavailable(() => put(url, source, responseTimeoutMs));
   if (status === unauthorized) throw new Error("permissions are on, and it takes a --token");
   if (status !== ok) throw new Error(`${status} ${text}`);
 }
 
-/** Asks again while the member has no leader, as it may just after a start. @throws Error if that lasts */
-export async function onceAvailable(ask: () => Promise<Answer>): Promise<Answer> {
-  let answer = await ask();
+/**
+ * Retries while the member has no leader, as may happen just after a start.
+ * @throws Error if it still has none at the timeout
+ */
+export async function retryWhileUnavailable(request: () => Promise<Answer>): Promise<Answer> {
+  let response = await request();
   const isAvailable = async () => {
-    if (answer.status === unavailable) answer = await ask();
-    return answer.status !== unavailable;
+    if (response.status === unavailable) response = await request();
+    return response.status !== unavailable;
   };
-  if (await becomes(isAvailable, leaderMsMax)) return answer;
-  throw new Error(`${answer.status} ${answer.text}`);
+  if (await pollUntil(isAvailable, leaderMsMax)) return response;
+  throw new Error(`${response.status} ${response.text}`);
 }

@@ -1,26 +1,26 @@
 /** Runs a whole cluster on this machine until Ctrl-C, or with `--detach` until `stop`. */
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findContracts } from "../../contracts/contracts.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { say } from "../../lib/terminal.ts";
+import { printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
 import { fetchIdentities } from "../../local/members/identities.ts";
-import type { OpenLevers } from "../../local/network/levers.ts";
+import type { FaultInjectionHandle } from "../../local/network/levers.ts";
 import { layoutOf } from "../../target/layout.ts";
 import { get } from "../../target/request.ts";
 import { stopCommand, whereText } from "../../target/runningCluster.ts";
-import { foregroundOf, type Serving, startInBackground } from "./background.ts";
+import { connectToForeground, type ServingOutput, startInBackground } from "./background.ts";
 import { parseStartOptions, type StartOptions } from "./cli.ts";
-import { keepClockForJobs } from "./clock.ts";
-import { documentOf, overviewOf } from "./overview.ts";
+import { advanceClockForJobs } from "./clock.ts";
+import { formatOverview, toDocument } from "./overview.ts";
 
 const parent = process.ppid;
 const watchIntervalMs = 500;
-const askMs = 5_000;
+const requestTimeoutMs = 5_000;
 const unauthorized = 401;
 
 export async function main(args: readonly string[]): Promise<Result> {
@@ -28,18 +28,18 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (options.inBackground) return runInBackground(options);
   if (!options.detach) return runInForeground(options);
   const withoutDetach = args.filter((arg) => arg !== "--detach");
-  return { exitCode: exitCodes.done, ...(await startInBackground(withoutDetach, say)) };
+  return { exitCode: exitCodes.done, ...(await startInBackground(withoutDetach, printLine)) };
 }
 
 async function runInForeground(options: StartOptions): Promise<Result> {
-  const { promise: served, resolve: serving } = Promise.withResolvers<Serving>();
+  const { promise: served, resolve: serving } = Promise.withResolvers<ServingOutput>();
   const ended = run(options, {
-    ...stopRequests(["the end of its parent", parentGone]),
-    say,
+    ...listenForStop(["the end of its parent", hasParentExited]),
+    say: printLine,
     ending: "Ctrl-C stops everything.",
     serving,
   }).then(() => endContainers(options));
-  const outcome = await Promise.race([served, ended.then(() => nothingServes)]);
+  const outcome = await Promise.race([served, ended.then(() => stoppedBeforeServing)]);
   return { exitCode: exitCodes.done, ...outcome, rest: ended };
 }
 
@@ -48,26 +48,26 @@ async function endContainers({ dataDir }: StartOptions): Promise<void> {
   // Loaded only now, because it would delay the start.
   const { endWorkloads } = await import("../../local/workloads.ts");
   const containers = await endWorkloads(layoutOf(dataDir));
-  if (containers.length > 0) say(`${elapsed()} stopped ${containers.join(", ")}`);
+  if (containers.length > 0) printLine(`${elapsed()} stopped ${containers.join(", ")}`);
 }
 
 /** The result if the cluster was stopped before it served. */
-const nothingServes: Serving = { document: { nodes: [] } };
+const stoppedBeforeServing: ServingOutput = { document: { nodes: [] } };
 
 async function runInBackground(options: StartOptions): Promise<Result> {
-  const requests = stopRequests(null);
+  const requests = listenForStop(null);
   const layout = layoutOf(options.dataDir);
-  const foreground = foregroundOf(layout);
+  const foreground = connectToForeground(layout);
   try {
     const hasServed = await run(options, {
       ...requests,
-      requested: AbortSignal.any([requests.requested, foreground.deserted]),
+      requested: AbortSignal.any([requests.requested, foreground.disconnected]),
       say: foreground.say,
       ending: `It runs in the background; ${stopCommand(layout)} stops everything.`,
       serving: foreground.release,
     });
     if (!hasServed) await foreground.fail("it was stopped before it served");
-    return { exitCode: exitCodes.done, ...nothingServes };
+    return { exitCode: exitCodes.done, ...stoppedBeforeServing };
   } catch (error) {
     await foreground.fail(reasonOf(error));
     throw error;
@@ -82,32 +82,32 @@ type StopRequests = {
   readonly ignore: () => void;
 };
 
-type Surroundings = StopRequests & {
+type RunContext = StopRequests & {
   readonly say: (line: string) => void;
   readonly ending: string;
-  readonly serving: (serving: Serving) => Promise<void> | void;
+  readonly serving: (serving: ServingOutput) => Promise<void> | void;
 };
 
 /** @returns whether the cluster had served before it was asked to stop */
-async function run(options: StartOptions, surroundings: Surroundings): Promise<boolean> {
-  const { stopRequested, requested, ignore, ending, serving } = surroundings;
-  const report = (line: string) => surroundings.say(`${elapsed()} ${line}`);
+async function run(options: StartOptions, context: RunContext): Promise<boolean> {
+  const { stopRequested, requested, ignore, ending, serving } = context;
+  const report = (line: string) => context.say(`${elapsed()} ${line}`);
   const { ANVIL: anvil, DOCKER_SOCKET: dockerSocket } = process.env;
-  let levers: OpenLevers | null = null;
+  let faultInjection: FaultInjectionHandle | null = null;
   try {
-    levers = options.faults ? await leversFor(options, report) : null;
-    const adapted = { ...options, ...levers, anvil, dockerSocket, report };
+    faultInjection = options.faults ? await leversFor(options, report) : null;
+    const adapted = { ...options, ...faultInjection, anvil, dockerSocket, report };
     const cluster = await startCluster(adapted, requested);
     report(`serving    all ${cluster.positions().length} of them`);
-    if (options.governance) await govern(cluster, report);
-    const owner = await ownerOf(cluster);
-    const rpc = rpcEndpoint(cluster.rpcUrl, 0, askMs);
+    if (options.governance) await setUpGovernance(cluster, report);
+    const owner = await readOwner(cluster);
+    const rpc = createRpcEndpoint(cluster.rpcUrl, 0, requestTimeoutMs);
     const contracts = await findContracts(rpc, cluster.deployment.contract);
-    const identities = await fetchIdentities([urlOf(cluster)]);
-    const details = { owner, ending, contracts, identities, asksWho: await asksWho(cluster) };
-    const document = { ...documentOf(cluster, contracts), owner };
-    await serving({ document, text: overviewOf(cluster, details) });
-    const clock = keepClockForJobs(cluster, rpc);
+    const identities = await fetchIdentities([firstNodeUrl(cluster)]);
+    const details = { owner, ending, contracts, identities, asksWho: await requiresToken(cluster) };
+    const document = { ...toDocument(cluster, contracts), owner };
+    await serving({ document, text: formatOverview(cluster, details) });
+    const clock = advanceClockForJobs(cluster, rpc);
     report(`${await stopRequested}: stopping`);
     clearInterval(clock);
     await cluster.stop();
@@ -117,22 +117,22 @@ async function run(options: StartOptions, surroundings: Surroundings): Promise<b
     if (requested.aborted) return false;
     throw error;
   } finally {
-    await levers?.close();
+    await faultInjection?.close();
     ignore();
   }
 }
 
-/** A cluster is useful without governance, so a failure is reported and ends nothing. */
-async function govern(cluster: Cluster, report: (line: string) => void): Promise<void> {
+/** A cluster is useful without governance, so a failure is only reported. */
+async function setUpGovernance(cluster: Cluster, report: (line: string) => void): Promise<void> {
   // Loaded only now, because it would delay the start.
   const { followDeploymentBook, followGovernance } = await import("./governance.ts");
   try {
-    await followGovernance(cluster, urlOf(cluster));
+    await followGovernance(cluster, firstNodeUrl(cluster));
   } catch (error) {
     const remedy = `\`npx dstack-cluster governance${whereText(cluster.layout)}\``;
     report(`governance is not followed: ${reasonOf(error)}; ${remedy} has members follow it`);
   }
-  await followDeploymentBook(cluster, urlOf(cluster)).catch((error: unknown) => {
+  await followDeploymentBook(cluster, firstNodeUrl(cluster)).catch((error: unknown) => {
     const remedy = `\`npx dstack-cluster deployment book${whereText(cluster.layout)}\``;
     report(
       `the deployment book is not followed: ${reasonOf(error)}; ${remedy} has members follow it`,
@@ -140,18 +140,24 @@ async function govern(cluster: Cluster, report: (line: string) => void): Promise
   });
 }
 
-function ownerOf({ rpcUrl, deployment }: Cluster): Promise<string> {
-  return membershipReader(rpcEndpoint(rpcUrl, 0, askMs), deployment.contract).owner();
+function readOwner({ rpcUrl, deployment }: Cluster): Promise<string> {
+  return membershipReader(
+    createRpcEndpoint(rpcUrl, 0, requestTimeoutMs),
+    deployment.contract,
+  ).owner();
 }
 
-/** Whether permissions are on, by the measured text or by the store's content. */
-async function asksWho(cluster: Cluster): Promise<boolean> {
-  const answer = await get(`${urlOf(cluster)}/counter?consistency=local`, askMs).catch(() => null);
-  return answer?.status === unauthorized;
+/** Whether permissions are on, through the measured configuration or the store's content. */
+async function requiresToken(cluster: Cluster): Promise<boolean> {
+  const response = await get(
+    `${firstNodeUrl(cluster)}/counter?consistency=local`,
+    requestTimeoutMs,
+  ).catch(() => null);
+  return response?.status === unauthorized;
 }
 
 /** The URL of the first node. */
-function urlOf({ nodes, positions }: Cluster): string {
+function firstNodeUrl({ nodes, positions }: Cluster): string {
   return nodes[positions()[0] ?? 0]?.url ?? "";
 }
 
@@ -159,8 +165,8 @@ function urlOf({ nodes, positions }: Cluster): string {
 async function leversFor(
   { dataDir }: StartOptions,
   report: (line: string) => void,
-): Promise<OpenLevers> {
-  const { openLevers } = await import("../../local/network/levers.ts");
+): Promise<FaultInjectionHandle> {
+  const { openLevers: openFaultInjection } = await import("../../local/network/levers.ts");
   return openLevers(layoutOf(dataDir), report);
 }
 
@@ -170,7 +176,7 @@ async function leversFor(
  *
  * @param otherCause another cause for a stop, in words for people, and whether it has occurred
  */
-function stopRequests(otherCause: readonly [string, () => boolean] | null): StopRequests {
+function listenForStop(otherCause: readonly [string, () => boolean] | null): StopRequests {
   const abort = new AbortController();
   const { promise: stopRequested, resolve } = Promise.withResolvers<string>();
   const stop = (cause: string) => {
@@ -188,6 +194,6 @@ function stopRequests(otherCause: readonly [string, () => boolean] | null): Stop
 }
 
 /** If npm's shell is killed, the signal does not reach this process. */
-function parentGone(): boolean {
+function hasParentExited(): boolean {
   return process.ppid !== parent;
 }

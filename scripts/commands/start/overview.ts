@@ -13,21 +13,21 @@ export type OverviewDetails = {
   readonly owner: string;
   readonly ending: string;
   readonly contracts: Contracts;
-  /** Whether permissions are on. Then nobody may do anything without a token. */
-  readonly asksWho: boolean;
+  /** Whether permissions are on, so that every request needs a token. */
+  readonly requiresToken: boolean;
   /** By the nodes' URLs. */
   readonly identities: ReadonlyMap<string, Identity>;
 };
 
-export function overviewOf(
+export function formatOverview(
   cluster: Cluster,
-  { owner, ending, contracts, asksWho, identities }: OverviewDetails,
+  { owner, ending, contracts, requiresToken: asksWho, identities }: OverviewDetails,
 ): string {
   const { rpcUrl, deployment, layout } = cluster;
   const { SERVICES: services = "" } = process.env;
   const { jobBook, receiptVerifier, deploymentBook, governance } = contracts;
-  const { root, pccs } = trustIn(cluster);
-  const nodes = presentIn(cluster);
+  const { root, pccs } = readTrustSettings(cluster);
+  const nodes = currentNodes(cluster);
   const pids = new Map(cluster.processes().map(({ name, pid }) => [name, String(pid)]));
   const row = (name: string, where: string) => [
     name,
@@ -35,7 +35,7 @@ export function overviewOf(
     identities.get(where)?.tokenId ?? "-",
     identities.get(where)?.wallet ?? "-",
     pids.get(name) ?? "-",
-    shorter(layout.log(name)),
+    shortenPath(layout.log(name)),
   ];
   const rows = [
     ["part", "where", "token", "wallet", "pid", "log"],
@@ -54,33 +54,33 @@ export function overviewOf(
     ...(services === "" ? [] : [`  with the services of ${services}: see ${nodes[0]?.url}/docs`]),
     `  job book ${jobBook}, which asks the receipt verifier ${receiptVerifier}`,
     `  deployment book ${deploymentBook}, governance ${governance}`,
-    `  simulated quotes: root certificate ${shorter(root)}, collateral at ${pccs}`,
-    `  data in ${shorter(layout.dataDir)}, logs in ${shorter(layout.logDir)}`,
+    `  simulated quotes: root certificate ${shortenPath(root)}, collateral at ${pccs}`,
+    `  data in ${shortenPath(layout.dataDir)}, logs in ${shortenPath(layout.logDir)}`,
     "",
     "Try:",
-    ...thingsToTry(
+    ...exampleCommands(
       nodes.map(({ url }) => url),
       asksWho,
     ).map((line) => `  ${line}`),
-    ...pinning(cluster).map((line) => `  ${line}`),
+    ...pinningHint(cluster).map((line) => `  ${line}`),
     "",
     ending,
   ].join("\n");
 }
 
 /** Everything that a script needs next. */
-export function documentOf(cluster: Cluster, contracts: Contracts): object {
+export function toDocument(cluster: Cluster, contracts: Contracts): object {
   const { rpcUrl, deployment, layout } = cluster;
   const { chainId } = deployment;
-  const nodes = presentIn(cluster).map((node) => {
+  const nodes = currentNodes(cluster).map((node) => {
     return { name: node.name, url: node.url, pid: node.pid(), log: node.logFile };
   });
-  const trust = trustIn(cluster);
+  const trust = readTrustSettings(cluster);
   return { dataDir: layout.dataDir, rpcUrl, chainId, ...contracts, ...trust, nodes };
 }
 
 /** The trust settings with which clients check the simulator's quotes. */
-function trustIn({ layout }: Cluster): { readonly root: string; readonly pccs: string } {
+function readTrustSettings({ layout }: Cluster): { readonly root: string; readonly pccs: string } {
   const record = readRecord(layout.record);
   if (record === null) throw new Error(`${layout.record} is gone`);
   const pccs = `http://${host}:${pccsPortOf(record.basePort)}`;
@@ -88,37 +88,37 @@ function trustIn({ layout }: Cluster): { readonly root: string; readonly pccs: s
 }
 
 /** The nodes that have not left. */
-function presentIn(cluster: Cluster): readonly ClusterNode[] {
+function currentNodes(cluster: Cluster): readonly ClusterNode[] {
   const present = new Set(cluster.positions());
   return cluster.nodes.filter((_, position) => present.has(position));
 }
 
-function thingsToTry(urls: readonly string[], asksWho: boolean): readonly string[] {
+function exampleCommands(urls: readonly string[], asksWho: boolean): readonly string[] {
   const at = (position: number) => urls[position % urls.length];
   const curl = urls.some(isSecure) ? "curl -k" : "curl";
-  const proof = asksWho ? ' -H "Authorization: $token"' : "";
+  const authHeader = asksWho ? ' -H "Authorization: $token"' : "";
   const signIn = [
     `token=$(${curl} -s ${at(0)}/v3/auth/authenticate -d '{"name": "root", "password": "…"}' |`,
     "  node -p 'JSON.parse(fs.readFileSync(0)).token')   # good for an hour",
   ];
   return [
     ...(asksWho ? signIn : []),
-    `${curl} -X POST ${at(0)}/increment${proof}`,
-    `${curl} '${at(1)}/counter?consistency=linearizable'${proof}`,
+    `${curl} -X POST ${at(0)}/increment${authHeader}`,
+    `${curl} '${at(1)}/counter?consistency=linearizable'${authHeader}`,
     `${curl} ${at(2)}/status`,
   ];
 }
 
 /** No authority vouches for the nodes' certificates, so clients have to check the key. */
-function pinning({ nodes, layout }: Cluster): readonly string[] {
+function pinningHint({ nodes, layout }: Cluster): readonly string[] {
   if (!nodes.some(({ url }) => isSecure(url))) return [];
-  const place = `--data-dir ${shorter(layout.dataDir)}`;
+  const place = `--data-dir ${shortenPath(layout.dataDir)}`;
   return [`npx dstack-cluster verify --root dev ${place}   # tells which keys to pin beside -k`];
 }
 
 const isSecure = (url: string): boolean => url.startsWith("https:");
 
-function shorter(path: string): string {
+function shortenPath(path: string): string {
   const near = relative(process.cwd(), path);
   return near === "" || near.startsWith("..") ? path : near;
 }

@@ -38,15 +38,15 @@ const notes = `
 The file holds all values unencrypted, each key on a line of its own as JSON; only you may read it. To keep it,
 encrypt it: - is the standard output or input, for gpg, age and the like.
 
-Keys alone are saved, not users, roles or leases. Keys with leases, such as locks, depend on a client that
+Only keys are saved, not users, roles or leases. Keys with leases, such as locks, depend on a client that
 keeps them alive, so \`restore\` skips them. --leased restores them, without their leases.
 
 Keys below dstack-cluster/ hold the data of services. Both commands leave them out, and say so, unless --prefix
 names them: \`store save desks.jsonl --prefix dstack-cluster/desks/\`, and \`store restore\` with the same --prefix.
 Guarded tables, such as jobs and events, can be saved but not restored.
 
-For a cluster that lost most of its machines, both also read the disk of a member that is left. Among several in one
-folder they take the one whose log reaches furthest. If that log is damaged, they refuse, and name the file and
+For a cluster that lost most of its machines, both can also read a surviving member's disk. If a folder holds
+several, they use the one with the longest log. If that log is damaged, they refuse, and name the file and
 the last revision that can be read. A damaged value is taken from another directory in the folder; if none has
 it, they refuse, and name its key.
 
@@ -64,26 +64,26 @@ export function parseStoreOptions(args: readonly string[]): StoreOptions {
   return { ...store.opts<Omit<StoreOptions, "task">>(), task };
 }
 
-export function command(decide: (task: Task) => void = () => undefined): Command {
+export function command(onTask: (task: Task) => void = () => undefined): Command {
   const store = newCommand({
     name: "store",
     description: "Saves the keys of a cluster or an etcd, and restores them to either.",
     notes,
     examples: [
-      ["store save keys.jsonl", "of the cluster on this machine"],
-      ["store save keys.jsonl --url http://etcd:2379", "of an etcd, to move in here"],
-      ["store restore keys.jsonl --user root", "refused where keys hold other values"],
-      ["store restore keys.jsonl --keep", "these stay, and are listed"],
-      ["store save - | age -p > keys.age", "encrypted"],
-      ["store restore old-cluster", "from the disks of a cluster that is gone"],
+      ["store save keys.jsonl", "saves the local cluster's keys"],
+      ["store save keys.jsonl --url http://etcd:2379", "saves an etcd's keys, for a migration"],
+      ["store restore keys.jsonl --user root", "fails if existing keys have other values"],
+      ["store restore keys.jsonl --keep", "keeps and lists such keys"],
+      ["store save - | age -p > keys.age", "saves them encrypted"],
+      ["store restore old-cluster", "restores from the disks of a lost cluster"],
     ],
-    ends: ["all of it is done", "it failed, and says how far it came"],
+    exitMeanings: ["done", "it failed; the output shows the progress"],
   });
   // The server may be any etcd, which has no chain.
   withClusterOptions(store, { rpc: null, contract: null })
     .option("--user <name>", "the user to sign in as")
     .addOption(tokenOption("a login token, in place of --user").conflicts("user"))
-    .option("--pin <key>", "sha256//…, the node's TLS key, as `verify` prints it", pin)
+    .option("--pin <key>", "sha256//…, the node's TLS key, as `verify` prints it", parsePin)
     .option("--cacert <file>", "the authority that signed an https URL's certificate")
     .option("--cert <file>", "a client certificate, if the server requires one")
     .option("--key <file>", "the certificate's private key");
@@ -94,33 +94,37 @@ export function command(decide: (task: Task) => void = () => undefined): Command
     .option(...prefixOption)
     .option("--from <dir>", "a stopped node's data directory, or a folder with several")
     .option(...lossOption)
-    .action((file: string, how: Saving) => decide({ kind: "save", file, ...how }));
+    .action((file: string, options: SaveOptions) => onTask({ kind: "save", file, ...options }));
   store
     .command("restore")
     .description("write saved keys to the store; run it again to continue after a failure")
     .argument(
       "<file>",
-      "what `save` wrote, - for standard input, or a data directory as of `save --from`",
+      "a file from `save`, - for standard input, or a data directory as for `save --from`",
     )
     .option(...prefixOption)
-    .option("--keep", "keeps and lists keys that hold other values, and restores the rest", false)
+    .option("--keep", "keep and list keys that have other values, and restore the rest", false)
     .addOption(
-      new Option("--overwrite", "replaces keys that hold other values")
+      new Option("--overwrite", "replace keys that have other values")
         .default(false)
         .conflicts("keep"),
     )
-    .option("--leased", "also restores keys that had leases, without their leases", false)
+    .option("--leased", "also restore keys that had leases, without their leases", false)
     .option(...lossOption)
-    .action((file: string, { keep, overwrite, ...how }: Restoring) => {
+    .action((file: string, { keep, overwrite, ...options }: RestoreOptions) => {
       const others = keep ? "keep" : overwrite ? "overwrite" : "refuse";
-      decide({ kind: "restore", file, others, ...how });
+      onTask({ kind: "restore", file, others, ...options });
     });
   return store;
 }
 
-type Saving = { readonly prefix: string; readonly from?: string; readonly acceptLoss: boolean };
+type SaveOptions = {
+  readonly prefix: string;
+  readonly from?: string;
+  readonly acceptLoss: boolean;
+};
 
-type Restoring = {
+type RestoreOptions = {
   readonly acceptLoss: boolean;
   readonly prefix: string;
   readonly keep: boolean;
@@ -131,11 +135,11 @@ type Restoring = {
 const prefixOption = ["--prefix <text>", "only keys with this prefix", ""] as const;
 const lossOption = [
   "--accept-loss",
-  "uses a damaged log up to the damage, and leaves out damaged values",
+  "use a damaged log up to the damage, and skip damaged values",
   false,
 ] as const;
 
-function pin(text: string): string {
+function parsePin(text: string): string {
   if (/^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(text)) return text;
   throw new InvalidArgumentError("Expected sha256// and a hash in base64.");
 }

@@ -20,7 +20,7 @@ import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 const notRestored =
   "Keys that only their service writes, such as those of jobs and events, can be saved, but not restored.";
 
-type Of<Kind extends Task["kind"]> = Extract<Task, { readonly kind: Kind }>;
+type TaskOfKind<Kind extends Task["kind"]> = Extract<Task, { readonly kind: Kind }>;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const { task, ...options } = parseStoreOptions(args);
@@ -44,7 +44,7 @@ async function withEtcd(
   options: Omit<StoreOptions, "task">,
   use: (etcd: Etcd) => Promise<Result>,
 ): Promise<Result> {
-  const etcd = await openEtcd(await accessOf(options));
+  const etcd = await openEtcd(await resolveAccess(options));
   try {
     return await use(etcd);
   } finally {
@@ -52,7 +52,7 @@ async function withEtcd(
   }
 }
 
-async function saveDirectory(from: string, task: Of<"save">): Promise<Result> {
+async function saveDirectory(from: string, task: TaskOfKind<"save">): Promise<Result> {
   const stored = readDirectory(from, task.acceptLoss);
   if (stored.counter !== null) {
     throw new UsageError(
@@ -67,13 +67,14 @@ async function saveDirectory(from: string, task: Of<"save">): Promise<Result> {
 
 /** Reads the directory first: if it cannot be used, no cluster is needed. */
 async function restoreDirectory(
-  task: Of<"restore">,
+  task: TaskOfKind<"restore">,
   options: Omit<StoreOptions, "task">,
 ): Promise<Result> {
   const stored = readDirectory(task.file, task.acceptLoss);
   const { directory, revision, counter } = stored;
   complain(`${directory} reaches to revision ${revision}`);
-  if (counter !== null) return await withEtcd(options, (etcd) => restoreFormer(etcd, counter));
+  if (counter !== null)
+    return await withEtcd(options, (etcd) => restoreLegacyCounter(etcd, counter));
   const selection = createSelection(task.prefix, task.leased);
   const keys = listKeys(stored, selection, task.acceptLoss);
   const restored = await withEtcd(options, async (etcd) =>
@@ -86,7 +87,7 @@ function withDamaged(result: Result, { damaged }: DirectoryKeys): Result {
   return damaged.length === 0 ? result : { ...result, document: { ...result.document, damaged } };
 }
 
-async function restoreFile(etcd: Etcd, task: Of<"restore">): Promise<Result> {
+async function restoreFile(etcd: Etcd, task: TaskOfKind<"restore">): Promise<Result> {
   const selection = createSelection(task.prefix, task.leased);
   const file = await readSaved(task.file, selection.count);
   const keys = {
@@ -102,10 +103,10 @@ async function restoreFile(etcd: Etcd, task: Of<"restore">): Promise<Result> {
   }
 }
 
-async function restoreFormer(etcd: Etcd, counter: LegacyCounter): Promise<Result> {
+async function restoreLegacyCounter(etcd: Etcd, counter: LegacyCounter): Promise<Result> {
   await restoreCounter(etcd, counter);
   const { count, keys } = counter;
-  const text = `the counter stands at ${count}, and ${keys.length} idempotency keys have the answers they had`;
+  const text = `the counter stands at ${count}, and ${keys.length} idempotency keys keep their responses`;
   return {
     exitCode: exitCodes.done,
     document: { counter: count, idempotencyKeys: keys.length },
@@ -113,11 +114,11 @@ async function restoreFormer(etcd: Etcd, counter: LegacyCounter): Promise<Result
   };
 }
 
-type Chosen = Parameters<typeof writeSaved>[1] & { readonly leftOut: LeftOut };
+type SelectedKeys = Parameters<typeof writeSaved>[1] & { readonly leftOut: LeftOut };
 
 async function save(
-  { revision, keys, leftOut }: Chosen,
-  { file }: Pick<Of<"save">, "file">,
+  { revision, keys, leftOut }: SelectedKeys,
+  { file }: Pick<TaskOfKind<"save">, "file">,
 ): Promise<Result> {
   const count = await writeSaved(file, { revision, keys });
   const document = {
@@ -139,24 +140,24 @@ async function save(
 }
 
 function describeRestored({ put, there, kept }: RestoreResult, { counts }: Selection): Result {
-  const { leasedLeftOut: leftOut, servicesLeftOut: ofServices } = counts;
+  const { leasedLeftOut: leftOut, servicesLeftOut: serviceKeys } = counts;
   const parts = [`${formatKeyCount(put)} ${put === 1 ? "was" : "were"} put`];
   if (there > 0) parts.push(`${there} were there already`);
   if (leftOut > 0) parts.push(`${leftOut} had leases, and were left out (--leased)`);
   if (kept.length > 0) parts.push(`${kept.length} hold other values, and stayed:`);
-  const rest = formatLeftOut(ofServices, "To restore them, run this again with");
+  const rest = formatLeftOut(serviceKeys, "To restore them, run this again with");
   const text = [parts.join("; "), ...kept, ...rest].join("\n");
   const document = {
     put,
     there,
     leftOut,
     kept,
-    serviceKeysLeftOut: Object.fromEntries(ofServices),
+    serviceKeysLeftOut: Object.fromEntries(serviceKeys),
   };
   return { exitCode: exitCodes.done, document, text };
 }
 
-async function accessOf(options: Omit<StoreOptions, "task">): Promise<Access> {
+async function resolveAccess(options: Omit<StoreOptions, "task">): Promise<Access> {
   const { url: _url, cluster: _cluster, user, dataDir, compose, ...rest } = options;
   const { ETCDCTL_PASSWORD: password } = process.env;
   if (user !== undefined && password === undefined) {

@@ -1,8 +1,8 @@
 /** `runWorker`: takes jobs from a cluster's market until it is told to stop. */
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { keyIn } from "../../lib/key.ts";
-import { say } from "../../lib/terminal.ts";
+import { loadOrCreateKey } from "../../lib/key.ts";
+import { printLine } from "../../lib/terminal.ts";
 import { createAccount } from "../../operations/jobs/account.ts";
 import {
   createContainerProgram,
@@ -23,18 +23,20 @@ import { createWasmProgram } from "../../operations/worker/wasm.ts";
 import { runWorker } from "../../operations/worker/worker.ts";
 import { findChain, findMembers } from "../../target/find.ts";
 import { namedMembers } from "../../target/options.ts";
-import { command, lent, type Parsed } from "./cli.ts";
+import { command, offeredResources, type WorkOptions } from "./cli.ts";
 
-const callMsMax = 30_000;
+const callTimeoutMs = 30_000;
 
 export async function main(args: readonly string[]): Promise<Result> {
-  const options = command().parse(args, { from: "user" }).opts<Parsed>();
+  const options = command().parse(args, { from: "user" }).opts<WorkOptions>();
   const { docker, wasm, contract = null, contact = null, jobs = null } = options;
   if (!docker && !wasm) throw new UsageError("expected --docker, --wasm or both: what it runs");
   if (docker) await requireDocker();
   const { agent, walletSecret } = options;
   const signer =
-    agent === undefined ? await keyIn(options.key) : await openMemberWallet(agent, walletSecret);
+    agent === undefined
+      ? await loadOrCreateKey(options.key)
+      : await openMemberWallet(agent, walletSecret);
   const market = await openMarket({
     members: await findMembers(options),
     signer,
@@ -49,20 +51,27 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { gpuModel = null, vram: vramMb = 0 } = options;
   const ended = new AbortController();
   const settled = settle(options, market, ended.signal).catch((error: unknown) => {
-    say(`what is earned waits for somebody to settle it: ${reasonOf(error)}`);
+    printLine(`earnings stay unpaid until somebody settles them: ${reasonOf(error)}`);
   });
   const outcomes = await runWorker({
     market,
     content,
     contact,
-    say,
+    say: printLine,
     shareFailures: options.shareFailures,
     shareOutput: options.shareOutput,
     jobsMax: jobs,
-    ...interrupts(),
+    ...listenForInterrupts(),
     minReward: options.minReward ?? 0n,
-    capabilities: { ...lent(options), gpuModel, vramMb, docker, wasm, network: options.network },
-    policy: policyOf(options),
+    capabilities: {
+      ...offeredResources(options),
+      gpuModel,
+      vramMb,
+      docker,
+      wasm,
+      network: options.network,
+    },
+    policy: toPolicy(options),
     programs: {
       ...(docker && { docker: createContainerProgram(owner, options.network) }),
       ...(wasm && { wasm: createWasmProgram(content) }),
@@ -83,28 +92,28 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 /** Never uses a member's wallet: two senders from one account would hold up the member's own transactions. */
-async function settle(options: Parsed, market: Market, ending: AbortSignal): Promise<void> {
+async function settle(options: WorkOptions, market: Market, ending: AbortSignal): Promise<void> {
   if (options.rpc === undefined && namedMembers(options) !== undefined) {
-    say('without --rpc, rewards wait for somebody to "job settle" them');
+    printLine('without --rpc, rewards wait for somebody to "job settle" them');
     return;
   }
-  const rpc = await findChain(options, callMsMax);
-  const account = createAccount(await keyIn(options.key), rpc);
-  await settleEarnings({ market, rpc, account, say }, ending);
+  const rpc = await findChain(options, callTimeoutMs);
+  const account = createAccount(await loadOrCreateKey(options.key), rpc);
+  await settleEarnings({ market, rpc, account, say: printLine }, ending);
 }
 
-function policyOf(options: Parsed): Policy | null {
+function toPolicy(options: WorkOptions): Policy | null {
   const { whenIdle, busyMax, batteryMin = null, celsiusMax, hours = null } = options;
   return whenIdle ? { busyMax: busyMax / 100, batteryMin, celsiusMax, hours } : null;
 }
 
-/** The first Ctrl-C finishes the present jobs, the second gives them back. */
-function interrupts(): { readonly finishing: AbortSignal; readonly leaving: AbortSignal } {
+/** The first Ctrl-C finishes the running jobs, the second releases them. */
+function listenForInterrupts(): { readonly finishing: AbortSignal; readonly leaving: AbortSignal } {
   const [finishing, leaving] = [new AbortController(), new AbortController()];
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
       if (finishing.signal.aborted || signal !== "SIGINT") leaving.abort();
-      else say("no more jobs; Ctrl-C once more gives back those at hand");
+      else printLine("no more jobs; press Ctrl-C again to release the running ones");
       finishing.abort();
     });
   }

@@ -4,8 +4,8 @@
  * To the cluster the bridge is the worker: it has the key, claims jobs, keeps their leases and submits their results.
  */
 
-import { keyIn } from "../../lib/key.ts";
-import { complain, say } from "../../lib/terminal.ts";
+import { loadOrCreateKey } from "../../lib/key.ts";
+import { complain, printLine } from "../../lib/terminal.ts";
 import { createContentClient } from "../../operations/worker/content.ts";
 import { openMarket } from "../../operations/worker/market.ts";
 import { runWorker } from "../../operations/worker/worker.ts";
@@ -22,13 +22,13 @@ const machine = { cpu: 4, memoryMb: 8_192, gpuModel: null, vramMb: 0, network: f
 
 const market = await openMarket({
   members: [member],
-  signer: await keyIn(keyFile),
+  signer: await loadOrCreateKey(keyFile),
   contract: null,
 });
 const subject = `jobs.dispatch.${market.address}`;
 const shutdown = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => shutdown.abort());
-say(`jobs go to ${subject}`);
+printLine(`jobs go to ${subject}`);
 await runWorker({
   market,
   content: createContentClient(market),
@@ -40,5 +40,5 @@ await runWorker({
   jobsMax: null,
   finishing: shutdown.signal,
   leaving: shutdown.signal,
-  say,
+  say: printLine,
 });

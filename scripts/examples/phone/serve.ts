@@ -10,7 +10,7 @@ import type { AddressInfo } from "node:net";
 import { serve } from "@hono/node-server";
 import { type Context, Hono } from "hono";
 import { bodyLimit } from "hono/body-limit";
-import { complain, say } from "../../lib/terminal.ts";
+import { complain, printLine } from "../../lib/terminal.ts";
 
 const [member = "", port = "8090", hostname = "127.0.0.1"] = process.argv.slice(2);
 if (!URL.canParse(member) || !/^\d+$/.test(port)) {
@@ -71,5 +71,5 @@ async function forward({ req }: Context): Promise<Response> {
 }
 
 serve({ fetch: app.fetch, port: Number(port), hostname }, (listening: AddressInfo) => {
-  say(`open http://${hostname}:${listening.port}/`);
+  printLine(`open http://${hostname}:${listening.port}/`);
 });

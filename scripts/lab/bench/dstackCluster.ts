@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { complain } from "../../lib/terminal.ts";
-import { becomes } from "../../lib/wait.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";
 import { startCluster } from "../../local/launch.ts";
@@ -77,7 +77,7 @@ export async function startDstackCluster(
 async function startJoining(cluster: Cluster): Promise<ClusterNode> {
   const position = cluster.nodes.length;
   const isRunning = () => (cluster.nodes[position]?.pid() ?? null) !== null;
-  await Promise.race([cluster.join(), becomes(isRunning, readyTimeoutMs)]);
+  await Promise.race([cluster.join(), pollUntil(isRunning, readyTimeoutMs)]);
   const node = cluster.nodes[position];
   if (node !== undefined && isRunning()) return node;
   throw new Error(`the new node has not started after ${readyTimeoutMs} ms`);

@@ -7,7 +7,7 @@ import { makeFolder } from "../../../node/src/folder.ts";
 import { reasonOf, StartError } from "../../lib/failure.ts";
 import { createSupervisor, type Service, type Supervisor } from "../../lib/supervisor.ts";
 import { complain } from "../../lib/terminal.ts";
-import { becomes } from "../../lib/wait.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import { findBasePort, host } from "../../target/ports.ts";
 import { call, createClientRequests } from "./gateway.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
@@ -121,7 +121,7 @@ export async function startEtcd(
     await subject.stop();
     throw new StartError(`${reasonOf(error)}; see ${dataDir}/*.log`, { cause: error });
   }
-  supervisor.announceEndings();
+  supervisor.reportExits();
   return subject;
 }
 
@@ -154,7 +154,7 @@ async function announceMember(url: string, peerUrl: string): Promise<void> {
         throw error;
       },
     );
-  if (await becomes(isAdded, readyTimeoutMs)) return;
+  if (await pollUntil(isAdded, readyTimeoutMs)) return;
   throw new Error(`etcd still refuses a new member after ${readyTimeoutMs} ms: unhealthy cluster`);
 }
 
@@ -171,7 +171,7 @@ function createProcessControls({ supervisor, services, urls, network }: EtcdProc
       if (service !== undefined) await supervisor.start(service);
     },
     async ready(position: number) {
-      if (await becomes(() => isServing(urls[position] ?? ""), readyTimeoutMs)) return;
+      if (await pollUntil(() => isServing(urls[position] ?? ""), readyTimeoutMs)) return;
       throw new Error(`${nameAt(position)} does not serve after ${readyTimeoutMs} ms`);
     },
     async stop() {

@@ -2,8 +2,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { reasonOf } from "../../lib/failure.ts";
 import { randomOf } from "../../lib/random.ts";
-import { becomes } from "../../lib/wait.ts";
-import type { Subject } from "../subject.ts";
+import { pollUntil } from "../../lib/wait.ts";
+import type { ClusterUnderTest } from "../subject.ts";
 import type { LongReadClient } from "./clients/longReadClient.ts";
 import type { FaultContext } from "./faults/fault.ts";
 import type { Recorder } from "./history.ts";
@@ -35,7 +35,7 @@ export type FaultRecord = {
 };
 
 export type NemesisOptions = {
-  readonly subject: Subject;
+  readonly subject: ClusterUnderTest;
   readonly schedule: readonly PlannedFault[];
   readonly watch: Watch;
   readonly health: HealthCheck;
@@ -98,7 +98,7 @@ async function injectAndHeal(
     startedNs: recorder.nowNs(),
     writesGoOn: fault.writesGoOn(target),
   };
-  const missing = fault.needs.flatMap((ability) => subject.lacks.get(ability) ?? []);
+  const missing = fault.needs.flatMap((ability) => subject.unsupported.get(ability) ?? []);
   const beganMs = performance.now();
   const injected = missing[0] ?? (await fault.inject(context).catch(reasonOf));
   if (typeof injected === "string") {
@@ -134,6 +134,6 @@ function createFaultContext(
     longReads,
     currentLeader,
     waitForLeader: async (node) =>
-      void (await becomes(() => watch.leader() === node - 1, leaderTimeoutMs)),
+      void (await pollUntil(() => watch.leader() === node - 1, leaderTimeoutMs)),
   };
 }

@@ -2,8 +2,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { randomOf } from "../../lib/random.ts";
-import { becomes } from "../../lib/wait.ts";
-import { type Subject, type SubjectNode, unseen } from "../subject.ts";
+import { pollUntil } from "../../lib/wait.ts";
+import { type ClusterUnderTest, type NodeUnderTest, unseen } from "../subject.ts";
 import { call } from "./clients/call.ts";
 import { incrementOnce, runClient } from "./clients/client.ts";
 import { type DeploymentClient, startDeploymentClient } from "./clients/deploymentClient.ts";
@@ -21,7 +21,7 @@ import { type Sample, type Watch, watchNodes } from "./observe/watch.ts";
 import type { PlannedFault } from "./schedule/schedule.ts";
 
 export type RunOptions = {
-  readonly subject: Subject;
+  readonly subject: ClusterUnderTest;
   readonly schedule: readonly PlannedFault[];
   readonly seed: number;
   readonly clientCount: number;
@@ -224,7 +224,7 @@ function createWriter({ subject, clientCount }: RunOptions, recorder: Recorder) 
 /** Reads each log from its beginning. A part that did not come in time is asked for again. */
 async function readWholeLogs(logs: Logs): Promise<readonly UnreadLog[]> {
   let unread: readonly UnreadLog[] = [];
-  await becomes(async () => {
+  await pollUntil(async () => {
     unread = await logs.readAll(true);
     return unread.length === 0;
   }, readLogsTimeoutMs);
@@ -242,7 +242,7 @@ const counterSchema = z.object({ value: z.number() });
 
 /** Reads what the nodes hold once the clients have stopped. */
 async function readFinalEvidence(
-  nodes: readonly SubjectNode[],
+  nodes: readonly NodeUnderTest[],
   logs: Logs,
 ): Promise<Pick<Evidence, "unread" | "finals">> {
   await waitForFinalStates(nodes, logs);
@@ -253,7 +253,7 @@ async function readFinalEvidence(
 
 /** Once the clients have stopped, waits until all nodes hold the same, if they ever do. */
 async function waitForFinalStates(
-  nodes: readonly SubjectNode[],
+  nodes: readonly NodeUnderTest[],
   logs: Logs,
 ): Promise<readonly NodeFinalState[]> {
   const until = performance.now() + settleMs;
@@ -280,7 +280,7 @@ function isSettled(
   return isLogIdle && checkpoint !== null && same;
 }
 
-async function fetchFinalState({ name, url }: SubjectNode): Promise<NodeFinalState> {
+async function fetchFinalState({ name, url }: NodeUnderTest): Promise<NodeFinalState> {
   return { node: name, ...(await fetchState(url).catch(unseen)) };
 }
 

@@ -2,8 +2,8 @@
 import { ChangeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { docker } from "../../target/docker/docker.ts";
-import { type Parts, paths } from "../../target/docker/parts.ts";
-import { workOn } from "../../target/docker/runOnVolumes.ts";
+import { type ClusterContainers, paths } from "../../target/docker/parts.ts";
+import { runOnVolumes } from "../../target/docker/runOnVolumes.ts";
 import type { AgentFaults } from "../faultInjector.ts";
 import { kill, start } from "./containers.ts";
 
@@ -12,7 +12,7 @@ const restoreSocketsScript =
   'mv "$folder/dstack.sock.away" "$folder/dstack.sock" && echo "$folder"; fi; done';
 
 export type AgentsOptions = {
-  readonly inspect: () => Promise<Parts>;
+  readonly inspect: () => Promise<ClusterContainers>;
   readonly say: (line: string) => void;
 };
 
@@ -30,14 +30,14 @@ export function containerAgents({ inspect, say: log }: AgentsOptions): AgentFaul
       const output = simulator.status === "running" ? await sh(simulator.name, script) : "";
       if (output === "")
         throw new ChangeError(`${nodeName(number)}'s guest agent is already unreachable`);
-      log(`${nodeName(number)}'s guest agent is away`);
+      log(`${nodeName(number)}'s guest agent is unreachable`);
     },
     async restore() {
       const { simulator, nodes } = await inspect();
       const [node] = nodes;
       if (node === undefined) return false;
       // This comes before their restart, which replaces sockets without a listener.
-      const restored = await workOn(node, [restoreSocketsScript]);
+      const restored = await runOnVolumes(node, [restoreSocketsScript]);
       for (const [, name] of restored.matchAll(/(node\d+)$/gm)) {
         log(`${name}'s guest agent is back`);
       }

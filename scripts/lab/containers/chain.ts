@@ -1,8 +1,8 @@
 /** The chain of a compose project. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import { becomes } from "../../lib/wait.ts";
-import { blocksOf, headOf } from "../../local/chain/blocks.ts";
+import { pollUntil } from "../../lib/wait.ts";
+import { createBlockControls, fetchBlockNumber } from "../../local/chain/blocks.ts";
 import type { ChainFaults } from "../faultInjector.ts";
 import { start, stop } from "./containers.ts";
 
@@ -24,7 +24,7 @@ export function containerChain({
   say: log,
 }: ChainOptions): ChainFaults {
   return {
-    ...blocksOf(rpc, getContract),
+    ...createBlockControls(rpc, getContract),
     async stop() {
       await stop(container, graceSeconds);
       log("chain stopped");
@@ -32,11 +32,11 @@ export function containerChain({
     async start() {
       await start(container);
       const isReachable = () =>
-        headOf(rpc).then(
+        fetchBlockNumber(rpc).then(
           () => true,
           () => false,
         );
-      if (await becomes(isReachable, startTimeoutMs)) return log("chain started");
+      if (await pollUntil(isReachable, startTimeoutMs)) return log("chain started");
       throw new ChangeError(`the chain did not answer within ${startTimeoutMs / 1_000} s`);
     },
     blockTimeSeconds: null,

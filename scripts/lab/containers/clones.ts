@@ -1,11 +1,17 @@
 /** Clones: second containers of members that run already. */
 
 import { ChangeError } from "../../lib/failure.ts";
-import { becomes } from "../../lib/wait.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { docker } from "../../target/docker/docker.ts";
-import { labels, meshName, type NodePart, nodeIn, type Parts } from "../../target/docker/parts.ts";
+import {
+  type ClusterContainers,
+  findNodeContainer,
+  labels,
+  meshName,
+  type NodeContainer,
+} from "../../target/docker/parts.ts";
 import { mountsOf } from "../../target/docker/runOnVolumes.ts";
 import { type CloneFaults, cloneReadyWithinMs } from "../faultInjector.ts";
 import { kill, start } from "./containers.ts";
@@ -22,12 +28,12 @@ const statusProbeScript =
 
 export type ClonesOptions = {
   readonly project: string;
-  readonly inspect: () => Promise<Parts>;
+  readonly inspect: () => Promise<ClusterContainers>;
   /** Docker's name of the network on which nodes reach the chain. */
   readonly back: string;
   readonly meshes: readonly Mesh[];
   /** Called for a clone that has ended, before its container is removed. */
-  readonly onEnded: (clone: NodePart) => Promise<void>;
+  readonly onEnded: (clone: NodeContainer) => Promise<void>;
   readonly say: (line: string) => void;
 };
 
@@ -35,7 +41,7 @@ export function containerClones(options: ClonesOptions): CloneFaults {
   const { project, inspect, back: chainNetwork, meshes, onEnded, say: log } = options;
   const containerName = (number: number) => `${project}-${cloneName(number)}`;
 
-  async function remove(clone: NodePart): Promise<void> {
+  async function remove(clone: NodeContainer): Promise<void> {
     await kill(clone.name);
     await onEnded(clone);
     await docker(["rm", clone.name]);
@@ -47,13 +53,13 @@ export function containerClones(options: ClonesOptions): CloneFaults {
       if (parts.clones.some((clone) => clone.number === number && clone.status === "running")) {
         throw new ChangeError(`${cloneName(number)} runs already; heal ends it`);
       }
-      await copyDisk(nodeIn(parts, number), "clones");
+      await copyDisk(findNodeContainer(parts, number), "clones");
     },
     async start(number) {
       const parts = await inspect();
       // A clone that has ended by itself still has its container.
       for (const old of parts.clones) if (old.number === number) await remove(old);
-      const node = nodeIn(parts, number);
+      const node = findNodeContainer(parts, number);
       await docker(buildCreateArgs(node, containerName(number), chainNetwork));
       // Members find it by the name of its original: docker gives them both addresses in turn.
       for (const network of node.addresses.keys()) {
@@ -67,7 +73,7 @@ export function containerClones(options: ClonesOptions): CloneFaults {
         docker(probeArgs)
           .then(() => true)
           .catch(() => false);
-      await becomes(isReady, cloneReadyWithinMs);
+      await pollUntil(isReady, cloneReadyWithinMs);
       log(`${cloneName(number)} started beside ${nodeName(number)}`);
     },
     async endAll() {
@@ -80,7 +86,7 @@ export function containerClones(options: ClonesOptions): CloneFaults {
 }
 
 /** Like the original that compose made, but with another disk, and without published ports. */
-function buildCreateArgs(node: NodePart, name: string, network: string): readonly string[] {
+function buildCreateArgs(node: NodeContainer, name: string, network: string): readonly string[] {
   // So `docker compose down` removes it with the others, and `up` as one too many.
   const cloneLabels = { ...node.labels, [labels.number]: "2", [labels.clone]: "yes" };
   const environment = new Map([...node.environment, ["DATA_DIR", copyPath("clones", node.number)]]);

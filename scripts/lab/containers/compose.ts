@@ -5,7 +5,11 @@ import { handOver } from "../../local/chain/blocks.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { castEndpoint } from "../../target/docker/cast.ts";
 import { contractOf } from "../../target/docker/contract.ts";
-import { type NodePart, nodeIn, partsOf } from "../../target/docker/parts.ts";
+import {
+  findContainers,
+  findNodeContainer,
+  type NodeContainer,
+} from "../../target/docker/parts.ts";
 import {
   type Breakable,
   type DiskFaults,
@@ -30,14 +34,14 @@ export async function openCompose(
   log: Log,
   extras: FaultExtensions | null = null,
 ): Promise<Breakable> {
-  const parts = await partsOf(project);
-  const inspect = () => partsOf(project);
-  const { networkOf } = openProject({ name: project });
+  const parts = await findContainers(project);
+  const inspect = () => findContainers(project);
+  const { networkName: networkOf } = openProject({ name: project });
   const numbers = parts.nodes.map(({ number }) => number);
   const meshes = extras?.meshes ?? [{ network: networkOf("mesh"), numbers }];
   const rpc = extras?.rpc ?? castEndpoint(parts.chain.name);
   // Names and volumes do not change while docker only starts and stops containers.
-  const node = (number: number) => nodeIn(parts, number);
+  const node = (number: number) => findNodeContainer(parts, number);
   const nodeUrl = (number: number) => node(number).environment.get("ENDPOINT") ?? "";
   let contract: Promise<string> | null = null;
   const getContract = () => {
@@ -75,7 +79,7 @@ export async function openCompose(
   };
 }
 
-type FindNode = (number: number) => NodePart;
+type FindNode = (number: number) => NodeContainer;
 
 function containerNodes(node: FindNode, log: Log): NodeFaults {
   const withLogging =

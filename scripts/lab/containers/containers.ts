@@ -1,5 +1,5 @@
 /** Controls containers by name or id, and reads their state. */
-import { docker, dockerPrinted, type Printed } from "../../target/docker/docker.ts";
+import { type DockerOutput, docker, dockerWithStderr } from "../../target/docker/docker.ts";
 import { type ContainerState, parseInspected } from "../../target/docker/inspect.ts";
 
 /** @throws DockerError if there is no such container */
@@ -55,6 +55,6 @@ async function runIdempotent(
 }
 
 /** Everything that the container ever printed, over all of its starts. */
-export function readLogs(container: string): Promise<Printed> {
-  return dockerPrinted(["logs", container]);
+export function readLogs(container: string): Promise<DockerOutput> {
+  return dockerWithStderr(["logs", container]);
 }

@@ -1,6 +1,6 @@
 /** Reads from containers' logs what nodes reported of themselves. */
 
-import type { Printed } from "../../target/docker/docker.ts";
+import type { DockerOutput } from "../../target/docker/docker.ts";
 import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
 
 /** The first line of each boot, as `node/src/main.ts` writes it. */
@@ -11,7 +11,7 @@ const startLine = /^\{.*"msg":"starting"\}$/;
  *
  * @throws Error if the log does not begin with a start: two boots could pass for one
  */
-export function parseNodeReports(name: string, { stdout, stderr }: Printed): NodeReports {
+export function parseNodeReports(name: string, { stdout, stderr }: DockerOutput): NodeReports {
   const boots = splitBoots(name, stdout).map((text) => readNodeLog(name, text));
   // A crash is reported on the other output, without its boot.
   const crashes = readNodeLog(name, stderr).endings;

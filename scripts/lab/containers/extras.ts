@@ -2,7 +2,7 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Clocks } from "../../local/network/clocks.ts";
 import type { Endpoints } from "../../local/network/endpoints.ts";
-import type { NodePart } from "../../target/docker/parts.ts";
+import type { NodeContainer } from "../../target/docker/parts.ts";
 
 /** A network on which only these nodes speak to one another. */
 export type Mesh = {
@@ -21,5 +21,5 @@ export type FaultExtensions = {
   /** `null`: there is no proxy between nodes and chain. */
   readonly endpoints: Endpoints | null;
   /** Called for a clone that has ended, before its container is removed. */
-  readonly cloneEnded: (clone: NodePart) => Promise<void>;
+  readonly cloneEnded: (clone: NodeContainer) => Promise<void>;
 };

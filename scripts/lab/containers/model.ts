@@ -8,10 +8,10 @@
  */
 import { join } from "node:path";
 import { z } from "zod";
-import { clockFileOf, clockPreload, clockVariable } from "../../local/network/clocks.ts";
+import { clockFileName, clockPreload, clockVariable } from "../../local/network/clocks.ts";
 import { host } from "../../target/ports.ts";
-import { conditionFileOf, diskPreload, diskVariable } from "../diskFaults/conditions.ts";
-import { aliasOf, linksIn, type Place, type PlacedNode } from "./place.ts";
+import { conditionFileName, diskPreload, diskVariable } from "../diskFaults/conditions.ts";
+import { type ContainerLayout, listLinks, meshAlias, type NodeLayout } from "./place.ts";
 import { engineGroup, engineSocket } from "./workloads.ts";
 
 const volumeSchema = z.looseObject({ source: z.string(), target: z.string() });
@@ -40,7 +40,7 @@ export type BaseModel = z.infer<typeof baseSchema>;
 type Service = z.infer<typeof serviceSchema>;
 
 export type ModelOptions = {
-  readonly place: Place;
+  readonly layout: ContainerLayout;
   readonly project: string;
   /** `uid:gid` of the user that runs everything. */
   readonly user: string;
@@ -59,9 +59,9 @@ const chainPort = 8545;
 const nodePort = 8080;
 
 export function buildComposeModel(base: BaseModel, options: ModelOptions): unknown {
-  const { place, project } = options;
+  const { layout, project } = options;
   const { services } = base;
-  const nodes = place.nodes.map((node) => [node.name, nodeService(services.node1, node, options)]);
+  const nodes = layout.nodes.map((node) => [node.name, nodeService(services.node1, node, options)]);
   return {
     name: project,
     services: {
@@ -72,16 +72,16 @@ export function buildComposeModel(base: BaseModel, options: ModelOptions): unkno
       "set-up": setUpService(services["set-up"], options),
       ...Object.fromEntries(nodes),
     },
-    networks: buildNetworks(base, place),
+    networks: buildNetworks(base, layout),
   };
 }
 
 /** The common part of all containers: the host's user and folders, and a complete log. */
-function withCommonSettings({ build, ...service }: Service, { place, user }: ModelOptions) {
+function withCommonSettings({ build, ...service }: Service, { layout, user }: ModelOptions) {
   const folders: Readonly<Record<string, string>> = {
-    chain: place.chain,
-    sockets: place.sockets,
-    contract: place.contract,
+    chain: layout.chain,
+    sockets: layout.sockets,
+    contract: layout.contract,
   };
   return {
     ...service,
@@ -97,18 +97,18 @@ function chainService(service: Service, options: ModelOptions) {
     ...chain,
     // Docker publishes no ports of a container that is only on internal networks.
     networks: { back: null, front: null },
-    ports: [publishPort(options.place.chainPort, chainPort)],
+    ports: [publishPort(options.layout.chainPort, chainPort)],
   };
 }
 
 function simulatorService(service: Service, options: ModelOptions) {
-  const { place } = options;
+  const { layout } = options;
   const simulator = withCommonSettings(service, options);
-  const socket = `/cluster/sockets/${place.nodes.at(-1)?.name}/dstack.sock`;
+  const socket = `/cluster/sockets/${layout.nodes.at(-1)?.name}/dstack.sock`;
   return {
     ...simulator,
     command: simulator.command.map((word) =>
-      word.startsWith("--instances=") ? `--instances=${place.nodes.length}` : word,
+      word.startsWith("--instances=") ? `--instances=${layout.nodes.length}` : word,
     ),
     healthcheck: { ...service.healthcheck, test: ["CMD", "test", "-S", socket] },
   };
@@ -116,20 +116,20 @@ function simulatorService(service: Service, options: ModelOptions) {
 
 function setUpService(service: Service, options: ModelOptions) {
   const setUp = withCommonSettings(service, options);
-  const agents = options.place.nodes.map(
+  const agents = options.layout.nodes.map(
     ({ name }) => `${name}=/cluster/sockets/${name}/dstack.sock`,
   );
   return { ...setUp, environment: { ...setUp.environment, AGENTS: agents.join(",") } };
 }
 
-function nodeService(service: Service, placed: PlacedNode, options: ModelOptions) {
-  const { place, nodeEnvironment, rpcUrlOf: nodeRpcUrl } = options;
-  const { number, name } = placed;
+function nodeService(service: Service, nodeLayout: NodeLayout, options: ModelOptions) {
+  const { layout, nodeEnvironment, rpcUrlOf: nodeRpcUrl } = options;
+  const { number, name } = nodeLayout;
   // While a node starts, a health check takes a process a second, and shows nothing new.
   const { volumes, networks, healthcheck, ...node } = withCommonSettings(service, options);
-  const links = linksIn(place)
+  const links = listLinks(layout)
     .filter(({ numbers }) => numbers.includes(number))
-    .map(({ key }) => [key, { aliases: [aliasOf(name)] }]);
+    .map(({ key }) => [key, { aliases: [meshAlias(name)] }]);
   // The host's folders need no new owner.
   const { disks, ...needed } = node.depends_on ?? {};
   const { mesh, ...otherNetworks } = networks ?? {};
@@ -155,32 +155,32 @@ function nodeService(service: Service, placed: PlacedNode, options: ModelOptions
       ...(group === null ? {} : { DOCKER_SOCKET: engineSocket }),
       ...(nodeRpcUrl === null ? {} : { RPC_URLS: nodeRpcUrl(number) }),
       DSTACK_SIMULATOR_ENDPOINT: `/cluster/sockets/${name}/dstack.sock`,
-      ENDPOINT: placed.url,
-      PEER_ENDPOINT: `${aliasOf(name)}:${peerPort}`,
-      [clockVariable]: join(clocksTarget, clockFileOf(number)),
-      [diskVariable]: join(conditionsTarget, conditionFileOf(number)),
+      ENDPOINT: nodeLayout.url,
+      PEER_ENDPOINT: `${meshAlias(name)}:${peerPort}`,
+      [clockVariable]: join(clocksTarget, clockFileName(number)),
+      [diskVariable]: join(conditionsTarget, conditionFileName(number)),
     },
     networks: { ...otherNetworks, ...Object.fromEntries(links) },
     volumes: [
       ...volumes.filter(({ target }) => target !== dataTarget),
-      bind(placed.disk, dataTarget),
+      bind(nodeLayout.disk, dataTarget),
       ...(group === null ? [] : [bind(engineSocket, engineSocket)]),
       { ...bind(clockPreload, preloadTarget), read_only: true },
-      { ...bind(place.clocks, clocksTarget), read_only: true },
+      { ...bind(layout.clocks, clocksTarget), read_only: true },
       { ...bind(diskPreload, diskPreloadTarget), read_only: true },
-      { ...bind(place.diskConditions, conditionsTarget), read_only: true },
+      { ...bind(layout.diskConditions, conditionsTarget), read_only: true },
     ],
-    ports: [publishPort(placed.port, nodePort)],
+    ports: [publishPort(nodeLayout.port, nodePort)],
   };
 }
 
-function buildNetworks({ networks }: BaseModel, place: Place) {
+function buildNetworks({ networks }: BaseModel, layout: ContainerLayout) {
   const { mesh, back, front } = networks;
   const unnamed = (network: object | undefined) => ({ ...network, name: undefined });
   return {
     back: unnamed(back),
     front: unnamed(front),
-    ...Object.fromEntries(linksIn(place).map(({ key }) => [key, unnamed(mesh)])),
+    ...Object.fromEntries(listLinks(layout).map(({ key }) => [key, unnamed(mesh)])),
   };
 }
 

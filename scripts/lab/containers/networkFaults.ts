@@ -1,23 +1,23 @@
 /** Faults that docker can cause on the links of containers, and why it can cause no more. */
 
 import { ChangeError } from "../../lib/failure.ts";
-import type { LeverRequest, Mark } from "../../local/control/words.ts";
+import type { EnvironmentFaultRequest, FaultLabel } from "../../local/control/words.ts";
 import { cutOffMark } from "../../local/control/words.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { meshName, type NodePart, type Parts } from "../../target/docker/parts.ts";
+import { type ClusterContainers, meshName, type NodeContainer } from "../../target/docker/parts.ts";
 import type { Breakable } from "../faultInjector.ts";
 import type { FaultExtensions, Mesh } from "./extras.ts";
 import { connect, disconnect } from "./networks.ts";
 
 export type NetworkFaultsOptions = {
-  readonly inspect: () => Promise<Parts>;
+  readonly inspect: () => Promise<ClusterContainers>;
   readonly meshes: readonly Mesh[];
   readonly extras: Pick<FaultExtensions, "clocks" | "endpoints"> | null;
   readonly say: (line: string) => void;
 };
 
 type NetworkFaults = Pick<Breakable, "pull" | "releaseLevers"> & {
-  marksOn(node: NodePart): readonly Mark[];
+  marksOn(node: NodeContainer): readonly FaultLabel[];
 };
 
 export function createContainerNetworkFaults({
@@ -72,8 +72,8 @@ export function createContainerNetworkFaults({
     },
     async releaseLevers() {
       await setDisconnected(new Map(), false);
-      await clocks?.mend();
-      endpoints?.mend();
+      await clocks?.heal();
+      endpoints?.heal();
       log("no link is cut");
     },
     marksOn({ number, addresses }) {
@@ -85,7 +85,10 @@ export function createContainerNetworkFaults({
   };
 }
 
-type Cut = Pick<Extract<LeverRequest, { readonly kind: "partition" }>, "numbers" | "from">;
+type Cut = Pick<
+  Extract<EnvironmentFaultRequest, { readonly kind: "partition" }>,
+  "numbers" | "from"
+>;
 
 /**
  * The nodes that must leave a network so that no node of one side meets one of the other there: the
@@ -104,7 +107,7 @@ export function nodesToDisconnect(
   throw new ChangeError("docker takes single containers off their network; expected one node");
 }
 
-type UnsupportedFault = Exclude<LeverRequest["kind"], "partition"> | "one way";
+type UnsupportedFault = Exclude<EnvironmentFaultRequest["kind"], "partition"> | "one way";
 
 const reasons: Readonly<Record<UnsupportedFault, string>> = {
   "one way": "docker cuts a network in both directions",

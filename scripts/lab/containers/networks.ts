@@ -25,7 +25,7 @@ export async function connect(network: string, container: string, alias: string)
 }
 
 /** The address of the network's bridge on the host; `null` if docker knows of none. */
-export async function gatewayOf(network: string): Promise<string | null> {
+export async function findGateway(network: string): Promise<string | null> {
   const [found] = ipamSchema.parse(JSON.parse(await docker(["network", "inspect", network])));
   return found?.IPAM.Config[0]?.Gateway ?? null;
 }

@@ -1,21 +1,21 @@
 /** The state of a cluster of containers, as docker and the nodes show it. */
 
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { headOf } from "../../local/chain/blocks.ts";
+import { fetchBlockNumber } from "../../local/chain/blocks.ts";
 import { clonedMark } from "../../local/control/faults.ts";
-import type { Mark } from "../../local/control/words.ts";
-import type { Description } from "../../target/docker/descriptions.ts";
+import type { FaultLabel } from "../../local/control/words.ts";
+import type { ContainerDescription } from "../../target/docker/descriptions.ts";
 import { docker } from "../../target/docker/docker.ts";
-import { type NodePart, type Parts, paths } from "../../target/docker/parts.ts";
+import { type ClusterContainers, type NodeContainer, paths } from "../../target/docker/parts.ts";
 import { agentlessMark, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
 /** @param marksOn returns other faults on a node */
 export async function observe(
-  parts: Parts,
+  parts: ClusterContainers,
   rpc: Endpoint,
-  marksOn: (node: NodePart) => readonly Mark[],
+  marksOn: (node: NodeContainer) => readonly FaultLabel[],
 ): Promise<Observation> {
-  const agents = await numbersWithAgent(parts.simulator);
+  const agents = await findNodesWithAgent(parts.simulator);
   const [nodes, head] = await Promise.all([
     Promise.all(
       parts.nodes.map((node) => {
@@ -25,25 +25,28 @@ export async function observe(
           ...marksOn(node),
           ...(clone?.status === "running" ? [clonedMark] : []),
         ];
-        return observeNode({ ...seenOf(node), marks });
+        return observeNode({ ...describeNode(node), marks });
       }),
     ),
-    parts.chain.status === "running" ? headOf(rpc).catch(() => null) : null,
+    parts.chain.status === "running" ? fetchBlockNumber(rpc).catch(() => null) : null,
   ]);
   return { nodes, head };
 }
 
-function seenOf({ number, environment, status }: NodePart) {
-  return { number, url: environment.get("ENDPOINT") ?? "", process: processOf(status) };
+function describeNode({ number, environment, status }: NodeContainer) {
+  return { number, url: environment.get("ENDPOINT") ?? "", process: toProcessState(status) };
 }
 
-function processOf(status: Description["status"]): ObservedNode["process"] {
+function toProcessState(status: ContainerDescription["status"]): ObservedNode["process"] {
   if (status === "paused") return "paused";
   return status === "running" ? "runs" : "down";
 }
 
 /** Numbers of the nodes whose guest agent's socket is where it should be. */
-async function numbersWithAgent({ name, status }: Description): Promise<ReadonlySet<number>> {
+async function findNodesWithAgent({
+  name,
+  status,
+}: ContainerDescription): Promise<ReadonlySet<number>> {
   if (status !== "running") return new Set();
   const script = `ls ${paths.sockets}/node*/dstack.sock 2>/dev/null || true`;
   const found = (await docker(["exec", name, "sh", "-c", script])).matchAll(/\/node(\d+)\//g);

@@ -5,7 +5,7 @@ import { nodeName } from "../../target/addresses.ts";
 import { chainPortOf, firstNumbers, host, nodePortsOf } from "../../target/ports.ts";
 
 /** All folders are absolute paths on the host, and are mounted into containers. */
-export type Place = {
+export type ContainerLayout = {
   readonly composeFile: string;
   readonly chain: string;
   readonly sockets: string;
@@ -14,11 +14,11 @@ export type Place = {
   readonly diskConditions: string;
   readonly logs: string;
   /** node1 is the first. */
-  readonly nodes: readonly PlacedNode[];
+  readonly nodes: readonly NodeLayout[];
   readonly chainPort: number;
 };
 
-export type PlacedNode = {
+export type NodeLayout = {
   readonly number: number;
   /** Name of its service. */
   readonly name: string;
@@ -28,7 +28,7 @@ export type PlacedNode = {
   readonly url: string;
 };
 
-export type PlaceOptions = {
+export type LayoutOptions = {
   readonly dataDir: string;
   readonly nodeCount: number;
   readonly basePort: number;
@@ -36,7 +36,12 @@ export type PlaceOptions = {
   readonly sockets: string;
 };
 
-export function placeOf({ dataDir, nodeCount, basePort, sockets }: PlaceOptions): Place {
+export function createContainerLayout({
+  dataDir,
+  nodeCount,
+  basePort,
+  sockets,
+}: LayoutOptions): ContainerLayout {
   const within = (...path: readonly string[]) => join(dataDir, "cluster", ...path);
   return {
     composeFile: within("compose.json"),
@@ -55,8 +60,8 @@ export function placeOf({ dataDir, nodeCount, basePort, sockets }: PlaceOptions)
 }
 
 /** Docker would make them itself, but as root. */
-export async function makeFolders(place: Place): Promise<void> {
-  const { chain, contract, clocks, diskConditions, logs, nodes } = place;
+export async function makeFolders(layout: ContainerLayout): Promise<void> {
+  const { chain, contract, clocks, diskConditions, logs, nodes } = layout;
   for (const folder of [
     chain,
     contract,
@@ -70,12 +75,12 @@ export async function makeFolders(place: Place): Promise<void> {
 }
 
 /** The name by which members know a node. It exists only on the node's links. */
-export function aliasOf(name: string): string {
+export function meshAlias(name: string): string {
   return `${name}.mesh`;
 }
 
 /** Each pair of nodes, with its own network. */
-export function linksIn({ nodes }: Pick<Place, "nodes">): readonly Link[] {
+export function listLinks({ nodes }: Pick<ContainerLayout, "nodes">): readonly Link[] {
   return nodes.flatMap(({ number }) =>
     nodes
       .filter((other) => other.number > number)

@@ -22,9 +22,9 @@ export type Project = {
   /** The first container of each service, in any state. */
   containers(): Promise<ReadonlyMap<string, string>>;
   /** @throws DockerError naming the existing services */
-  containerOf(service: string): Promise<string>;
+  findContainer(service: string): Promise<string>;
   /** Docker's name of one of the project's networks. */
-  networkOf(key: string): string;
+  networkName(key: string): string;
 };
 
 const projectLabel = "com.docker.compose.project";
@@ -45,14 +45,14 @@ export function openProject({ name, files = [], cwd, env = {} }: ProjectOptions)
     compose: (args, signal) =>
       docker([...base, ...args], signal === undefined ? settings : { ...settings, signal }),
     containers,
-    async containerOf(service) {
+    async findContainer(service) {
       const all = await containers();
       const container = all.get(service);
       if (container !== undefined) return container;
       const known = all.size === 0 ? "no container at all" : [...all.keys()].sort().join(", ");
       throw new DockerError(`the project ${name} has no container of ${service}; it has ${known}`);
     },
-    networkOf: (key) => `${name}_${key}`,
+    networkName: (key) => `${name}_${key}`,
   };
 }
 

@@ -5,13 +5,13 @@
 import { reasonOf } from "../../lib/failure.ts";
 import { type Endpoints, openEndpoints } from "../../local/network/endpoints.ts";
 import { docker } from "../../target/docker/docker.ts";
-import { gatewayOf } from "./networks.ts";
+import { findGateway } from "./networks.ts";
 
 const bridge = "bridge";
-const reachedWithinMs = 5_000;
+const probeTimeoutMs = 5_000;
 const probe = `
   const { hostname, port } = new URL(process.argv[1]);
-  setTimeout(() => process.exit(1), ${reachedWithinMs});
+  setTimeout(() => process.exit(1), ${probeTimeoutMs});
   require("node:net").connect(port, hostname, () => process.exit(0)).on("error", () => process.exit(1));
 `;
 
@@ -19,7 +19,7 @@ export type RpcRoute = {
   /** `null` if containers cannot reach it. */
   readonly endpoints: Endpoints | null;
   /** Why they cannot, for people. */
-  readonly lacking: string | null;
+  readonly unavailableReason: string | null;
 };
 
 /**
@@ -27,23 +27,24 @@ export type RpcRoute = {
  * @param image any with Node.js, to test the connection from
  */
 export async function openRpcRoute(chainUrl: string, image: string): Promise<RpcRoute> {
-  const gateway = await gatewayOf(bridge);
-  if (gateway === null) return without("docker's bridge has no address on this machine");
+  const gateway = await findGateway(bridge);
+  if (gateway === null) return unavailable("docker's bridge has no address on this machine");
   try {
     const endpoints = await openEndpoints(() => chainUrl, gateway);
-    if (await isReached(endpoints.urlOf(1), image)) return { endpoints, lacking: null };
+    if (await isReachable(endpoints.nodeUrl(1), image))
+      return { endpoints, unavailableReason: null };
     await endpoints.close();
-    return without(`containers cannot reach this machine at ${gateway}`);
+    return unavailable(`containers cannot reach this machine at ${gateway}`);
   } catch (error) {
-    return without(`no proxy can listen on docker's bridge (${reasonOf(error)})`);
+    return unavailable(`no proxy can listen on docker's bridge (${reasonOf(error)})`);
   }
 }
 
-function without(lacking: string): RpcRoute {
-  return { endpoints: null, lacking };
+function unavailable(unavailableReason: string): RpcRoute {
+  return { endpoints: null, unavailableReason };
 }
 
-async function isReached(url: string, image: string): Promise<boolean> {
+async function isReachable(url: string, image: string): Promise<boolean> {
   const args = ["run", "--rm", "--network", bridge, image, "node", "--eval", probe, url];
   return docker(args).then(
     () => true,

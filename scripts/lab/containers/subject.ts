@@ -1,173 +1,184 @@
-/** The cluster of `docker compose up`, and what faults need: a network a pair, clocks, a proxy. */
+/** The cluster of `docker compose up`, and what faults need: a network for each pair of nodes, clocks, a proxy. */
 import { readdirSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf, StartError } from "../../lib/failure.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { createClocks } from "../../local/network/clocks.ts";
-import { layoutOf, makeSocketDir, removeFarSockets } from "../../target/layout.ts";
+import { layoutOf, makeSocketDir, removeTemporarySockets } from "../../target/layout.ts";
 import { host } from "../../target/ports.ts";
 import { createDiskConditions } from "../diskFaults/conditions.ts";
 import { openSmallDisks, type SmallDisks } from "../disks.ts";
 import type { NodeReports } from "../nodeLogs.ts";
 import {
-  containersLack,
-  type Subject,
-  type SubjectOptions,
+  type ClusterUnderTest,
+  type ClusterUnderTestOptions,
   unseen,
+  unsupportedInContainers,
   type Workloads,
 } from "../subject.ts";
 import { openCompose } from "./compose.ts";
 import { readLogs } from "./containers.ts";
 import { parseNodeReports } from "./evidence.ts";
-import { linksIn, makeFolders, type Place, placeOf } from "./place.ts";
+import { type ContainerLayout, createContainerLayout, listLinks, makeFolders } from "./place.ts";
 import type { Project } from "./project.ts";
 import { openRpcRoute, type RpcRoute } from "./rpcRoute.ts";
 import {
-  bringDown,
-  bringUp,
   buildImage,
-  keepLog,
-  keepLogs,
+  composeDown,
+  composeUp,
   removeImage,
+  saveLog,
+  saveLogs,
   writeModel,
 } from "./underTest.ts";
-import { workloadsOn } from "./workloads.ts";
+import { createWorkloads } from "./workloads.ts";
 
 const rpcTimeoutMs = 10_000;
 
 /** @throws StartError. Then nothing is left running, and the containers' logs are kept */
 export async function startContainers(
-  options: SubjectOptions,
+  options: ClusterUnderTestOptions,
   signal: AbortSignal,
-): Promise<Subject> {
+): Promise<ClusterUnderTest> {
   if (process.platform !== "linux") {
     throw new StartError("--docker needs Linux: guest agents are reached by sockets in a folder");
   }
-  const undoing: Undo[] = [];
-  const place = await makePlace(options, undoing);
+  const cleanups: Cleanup[] = [];
+  const layout = await prepareLayout(options, cleanups);
   try {
-    const parts = await startParts({ options, place, undoing, signal });
+    const started = await startProject({ options, layout, cleanups, signal });
     return {
-      ...(await subjectOf(parts)),
+      ...(await toClusterUnderTest(started)),
       async stop(keepDisks) {
-        const left = await undoAll(undoing, keepDisks);
-        if (left.length > 0) throw new Error(`not everything was removed: ${left.join("; ")}`);
+        const failures = await runCleanups(cleanups, keepDisks);
+        if (failures.length > 0)
+          throw new Error(`not everything was removed: ${failures.join("; ")}`);
       },
     };
   } catch (error) {
-    const left = await undoAll(undoing, false);
+    const failures = await runCleanups(cleanups, false);
     const why = signal.aborted ? "the start was interrupted" : reasonOf(error);
-    const hasLogs = readdirSync(place.logs).length > 0;
-    const where = hasLogs ? [`what the containers said is in ${place.logs}`] : [];
-    throw new StartError([why, ...left, ...where].join("\n"), { cause: error });
+    const hasLogs = readdirSync(layout.logs).length > 0;
+    const where = hasLogs ? [`the containers' logs are in ${layout.logs}`] : [];
+    throw new StartError([why, ...failures, ...where].join("\n"), { cause: error });
   }
 }
 
-type Undo = (keepDisks: boolean) => unknown;
+type Cleanup = (keepDisks: boolean) => unknown;
 
 /** Undoes all steps in reverse. After a failure, the rest still follows. Returns the failures. */
-async function undoAll(undoing: Undo[], keepDisks: boolean): Promise<readonly string[]> {
-  const left: string[] = [];
-  for (const undo of undoing.splice(0).reverse()) {
+async function runCleanups(cleanups: Cleanup[], keepDisks: boolean): Promise<readonly string[]> {
+  const failures: string[] = [];
+  for (const cleanup of cleanups.splice(0).reverse()) {
     try {
-      await undo(keepDisks);
+      await cleanup(keepDisks);
     } catch (error) {
-      left.push(reasonOf(error));
+      failures.push(reasonOf(error));
     }
   }
-  return left;
+  return failures;
 }
 
-async function makePlace(options: SubjectOptions, undoing: Undo[]): Promise<Place> {
+async function prepareLayout(
+  options: ClusterUnderTestOptions,
+  cleanups: Cleanup[],
+): Promise<ContainerLayout> {
   const { dataDir, nodeCount, basePort } = options;
   const sockets = await makeSocketDir(layoutOf(join(dataDir, "cluster")));
-  undoing.push(() => removeFarSockets(sockets));
+  cleanups.push(() => removeTemporarySockets(sockets));
   // Copies of disks are in that folder as well.
-  undoing.push(() => rm(join(sockets, "faults"), { recursive: true, force: true }));
-  const place = placeOf({ dataDir, nodeCount, basePort, sockets });
-  await makeFolders(place);
-  return place;
+  cleanups.push(() => rm(join(sockets, "faults"), { recursive: true, force: true }));
+  const layout = createContainerLayout({ dataDir, nodeCount, basePort, sockets });
+  await makeFolders(layout);
+  return layout;
 }
 
-type Parts = {
-  readonly place: Place;
+type StartedContainers = {
+  readonly layout: ContainerLayout;
   readonly project: Project;
   readonly disks: SmallDisks;
   readonly rpcRoute: RpcRoute;
   readonly workloads: Workloads | null;
 };
 
-type Starting = {
-  readonly options: SubjectOptions;
-  readonly place: Place;
-  readonly undoing: Undo[];
+type StartContext = {
+  readonly options: ClusterUnderTestOptions;
+  readonly layout: ContainerLayout;
+  readonly cleanups: Cleanup[];
   readonly signal: AbortSignal;
 };
 
-async function startParts({ options, place, undoing, signal }: Starting): Promise<Parts> {
+async function startProject({
+  options,
+  layout,
+  cleanups,
+  signal,
+}: StartContext): Promise<StartedContainers> {
   const id = Math.random().toString(36).slice(2, 8);
   const image = `dstack-cluster:chaos-${id}`;
   await buildImage(image, signal);
-  undoing.push(() => removeImage(image));
+  cleanups.push(() => removeImage(image));
 
-  const rpcRoute = await openRpcRoute(rpcUrlOf(place), image);
+  const rpcRoute = await openRpcRoute(chainUrl(layout), image);
   const { endpoints } = rpcRoute;
-  undoing.push(() => endpoints?.close());
+  cleanups.push(() => endpoints?.close());
   const project = await writeModel({
-    place,
+    layout,
     project: `dstack-chaos-${id}`,
     image,
     nodeEnvironment: options.nodeEnvironment,
-    rpcUrlOf: endpoints?.urlOf ?? null,
+    nodeRpcUrl: endpoints?.nodeUrl ?? null,
   });
 
-  const disks = await openSmallDisks(place.nodes.map(({ disk }) => disk));
-  undoing.push((keep) => disks.settle(keep ? join(options.dataDir, "disks") : null));
-  undoing.push(() => bringDown(project));
-  undoing.push(() => keepLogs(project, place));
-  await bringUp(project, place, signal);
-  return { place, project, disks, rpcRoute, workloads: await workloadsOn(`${image}-testbed`) };
+  const disks = await openSmallDisks(layout.nodes.map(({ disk }) => disk));
+  cleanups.push((keep) => disks.close(keep ? join(options.dataDir, "disks") : null));
+  cleanups.push(() => composeDown(project));
+  cleanups.push(() => saveLogs(project, layout));
+  await composeUp(project, layout, signal);
+  return { layout, project, disks, rpcRoute, workloads: await createWorkloads(`${image}-testbed`) };
 }
 
-async function subjectOf(parts: Parts): Promise<Omit<Subject, "stop">> {
-  const { place, project, disks, rpcRoute, workloads } = parts;
-  const lacks = new Map(containersLack);
-  if (disks.unfillable !== null) lacks.set("mount", disks.unfillable);
-  if (rpcRoute.lacking !== null) lacks.set("rpc", rpcRoute.lacking);
+async function toClusterUnderTest(
+  started: StartedContainers,
+): Promise<Omit<ClusterUnderTest, "stop">> {
+  const { layout, project, disks, rpcRoute, workloads } = started;
+  const lacks = new Map(unsupportedInContainers);
+  if (disks.unfillableReason !== null) lacks.set("mount", disks.unfillableReason);
+  if (rpcRoute.unavailableReason !== null) lacks.set("rpc", rpcRoute.unavailableReason);
   const cloneReports: NodeReports[] = [];
   const cluster = await openCompose(project.name, () => undefined, {
-    meshes: linksIn(place).map(({ key, numbers }) => ({
-      network: project.networkOf(key),
+    meshes: listLinks(layout).map(({ key, numbers }) => ({
+      network: project.networkName(key),
       numbers,
     })),
-    rpc: rpcEndpoint(rpcUrlOf(place), 0, rpcTimeoutMs),
-    clocks: createClocks(place.clocks),
+    rpc: createRpcEndpoint(chainUrl(layout), 0, rpcTimeoutMs),
+    clocks: createClocks(layout.clocks),
     endpoints: rpcRoute.endpoints,
     async cloneEnded({ name, number }) {
       const printed = await readLogs(name);
       const clone = `${cloneName(number)}${cloneReports.length + 1}`;
       cloneReports.push(parseNodeReports(clone, printed));
-      keepLog(place, clone, printed);
+      saveLog(layout, clone, printed);
     },
   });
   return {
     cluster,
-    nodes: place.nodes.map(({ name, url }) => ({ name, url })),
-    lacks,
+    nodes: layout.nodes.map(({ name, url }) => ({ name, url })),
+    unsupported: lacks,
     workloads,
     fillDisk: disks.fill,
-    impairDisk: createDiskConditions(place.diskConditions).impair,
-    diskFolder: (number) => place.nodes[number - 1]?.disk ?? "",
+    impairDisk: createDiskConditions(layout.diskConditions).impair,
+    diskFolder: (number) => layout.nodes[number - 1]?.disk ?? "",
     onDelivery() {
-      throw new Error(containersLack.get("shaping"));
+      throw new Error(unsupportedInContainers.get("shaping"));
     },
     async evidence() {
       await cluster.clones.endAll();
       const containers = await project.containers();
       const logs = [...cloneReports];
-      for (const { name } of place.nodes) {
+      for (const { name } of layout.nodes) {
         logs.push(parseNodeReports(name, await readLogs(containers.get(name) ?? "")));
       }
       return {
@@ -180,6 +191,6 @@ async function subjectOf(parts: Parts): Promise<Omit<Subject, "stop">> {
 }
 
 /** The chain's URL on the host. */
-function rpcUrlOf({ chainPort }: Place): string {
+function chainUrl({ chainPort }: ContainerLayout): string {
   return `http://${host}:${chainPort}`;
 }

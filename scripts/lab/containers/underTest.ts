@@ -3,21 +3,21 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { StartError } from "../../lib/failure.ts";
 import { projectRoot } from "../../lib/projectRoot.ts";
-import { becomes } from "../../lib/wait.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import { serves, whyNotServing } from "../../local/node.ts";
-import { docker, type Printed } from "../../target/docker/docker.ts";
+import { type DockerOutput, docker } from "../../target/docker/docker.ts";
 import { readLogs } from "./containers.ts";
 import { baseSchema, buildComposeModel } from "./model.ts";
-import type { Place } from "./place.ts";
+import type { ContainerLayout } from "./place.ts";
 import { openProject, type Project } from "./project.ts";
 
 export type ContainersOptions = {
-  readonly place: Place;
+  readonly layout: ContainerLayout;
   readonly project: string;
   readonly image: string;
   readonly nodeEnvironment: Readonly<Record<string, string>>;
   /** `null`: nodes connect to the chain itself. */
-  readonly rpcUrlOf: ((number: number) => string) | null;
+  readonly nodeRpcUrl: ((number: number) => string) | null;
 };
 
 const baseFile = join(projectRoot, "compose", "cluster.yaml");
@@ -39,12 +39,12 @@ export async function removeImage(image: string): Promise<void> {
 
 /** Writes the compose file of a project that does not run yet. */
 export async function writeModel(options: ContainersOptions): Promise<Project> {
-  const { place, project, image } = options;
+  const { layout, project, image } = options;
   const base = await baseProject(image).compose(["config", "--format", "json"]);
   const user = `${process.getuid?.() ?? 0}:${process.getgid?.() ?? 0}`;
   const model = buildComposeModel(baseSchema.parse(JSON.parse(base)), { ...options, user });
-  writeFileSync(place.composeFile, `${JSON.stringify(model, null, 2)}\n`);
-  return openProject({ name: project, files: [place.composeFile] });
+  writeFileSync(layout.composeFile, `${JSON.stringify(model, null, 2)}\n`);
+  return openProject({ name: project, files: [layout.composeFile] });
 }
 
 function baseProject(image: string): Project {
@@ -56,29 +56,33 @@ function baseProject(image: string): Project {
  *
  * @throws DockerError with compose's message, StartError with the nodes' reasons
  */
-export async function bringUp(project: Project, { nodes }: Place, signal: AbortSignal) {
+export async function composeUp(project: Project, { nodes }: ContainerLayout, signal: AbortSignal) {
   const bound = ["--wait-timeout", String(upWithinSeconds)];
   await project.compose(["--progress", "quiet", "up", "--detach", "--wait", ...bound], signal);
   for (const { name, url } of nodes) {
     const serving = () => signal.aborted || serves(url);
-    if (await becomes(serving, upWithinSeconds * 1_000)) continue;
+    if (await pollUntil(serving, upWithinSeconds * 1_000)) continue;
     throw new StartError(`${name} does not serve: ${await whyNotServing(url)}`);
   }
   signal.throwIfAborted();
 }
 
 /** Removes the containers in any state, and their networks. */
-export async function bringDown(project: Project): Promise<void> {
+export async function composeDown(project: Project): Promise<void> {
   await project.compose(["down", "--volumes", "--remove-orphans", "--timeout", "0"]);
 }
 
 /** Writes the log of each container into a file of its own. */
-export async function keepLogs(project: Project, place: Place): Promise<void> {
+export async function saveLogs(project: Project, layout: ContainerLayout): Promise<void> {
   for (const [service, container] of await project.containers()) {
-    keepLog(place, service, await readLogs(container));
+    saveLog(layout, service, await readLogs(container));
   }
 }
 
-export function keepLog({ logs }: Place, name: string, { stdout, stderr }: Printed): void {
+export function saveLog(
+  { logs }: ContainerLayout,
+  name: string,
+  { stdout, stderr }: DockerOutput,
+): void {
   writeFileSync(join(logs, `${name}.log`), `${stdout}${stderr}`);
 }

@@ -6,20 +6,20 @@
  */
 
 import { nodeName } from "../../target/addresses.ts";
-import { type NodePart, paths } from "../../target/docker/parts.ts";
-import { workOn } from "../../target/docker/runOnVolumes.ts";
+import { type NodeContainer, paths } from "../../target/docker/parts.ts";
+import { runOnVolumes } from "../../target/docker/runOnVolumes.ts";
 
-export type Purpose = "saved" | "clones";
+export type CopyPurpose = "saved" | "clones";
 
-export function copyPath(purpose: Purpose, number: number): string {
+export function copyPath(purpose: CopyPurpose, number: number): string {
   return `${paths.sockets}/faults/${purpose}/${nodeName(number)}`;
 }
 
 /** The node must not write meanwhile. The new copy replaces an old one once it is complete. */
-export async function copyDisk(node: NodePart, purpose: Purpose): Promise<void> {
+export async function copyDisk(node: NodeContainer, purpose: CopyPurpose): Promise<void> {
   const to = copyPath(purpose, node.number);
   const next = `${to}.next`;
-  await workOn(node, [
+  await runOnVolumes(node, [
     `rm -rf ${next}`,
     `mkdir -p ${next}`,
     `cp -a ${paths.data}/. ${next}`,
@@ -30,18 +30,21 @@ export async function copyDisk(node: NodePart, purpose: Purpose): Promise<void> 
   ]);
 }
 
-export async function isSaved(node: NodePart): Promise<boolean> {
+export async function isSaved(node: NodeContainer): Promise<boolean> {
   const path = copyPath("saved", node.number);
-  return (await workOn(node, [`if [ -d ${path} ]; then echo saved; fi`])).trim() === "saved";
+  return (await runOnVolumes(node, [`if [ -d ${path} ]; then echo saved; fi`])).trim() === "saved";
 }
 
 /** The node must be down. */
-export async function emptyDisk(node: NodePart): Promise<void> {
-  await workOn(node, [`find ${paths.data} -mindepth 1 -delete`]);
+export async function emptyDisk(node: NodeContainer): Promise<void> {
+  await runOnVolumes(node, [`find ${paths.data} -mindepth 1 -delete`]);
 }
 
 /** The node must be down. */
-export async function restoreDisk(node: NodePart): Promise<void> {
+export async function restoreDisk(node: NodeContainer): Promise<void> {
   const saved = copyPath("saved", node.number);
-  await workOn(node, [`find ${paths.data} -mindepth 1 -delete`, `cp -a ${saved}/. ${paths.data}`]);
+  await runOnVolumes(node, [
+    `find ${paths.data} -mindepth 1 -delete`,
+    `cp -a ${saved}/. ${paths.data}`,
+  ]);
 }

@@ -15,14 +15,19 @@ export function engineGroup(): string | null {
 const label = "dstack-cluster.replica";
 
 /** @param image one that the engine has, with Node.js in it */
-export async function workloadsOn(image: string): Promise<Workloads | null> {
+export async function createWorkloads(image: string): Promise<Workloads | null> {
   if (engineGroup() === null) return null;
   const id = (await docker(["image", "inspect", "--format", "{{.Id}}", image])).trim();
   const name = `chaos-${randomUUID().slice(0, 8)}`;
-  const listed = async (...args: readonly string[]) => {
+  const listContainers = async (...args: readonly string[]) => {
     const format = `{{.Label "${label}"}} {{.ID}}`;
     const lines = (await docker(["ps", "--format", format, ...args])).split("\n");
     return lines.filter((line) => line.startsWith(`${name}/`));
   };
-  return { name, image: id, containers: () => listed(), left: () => listed("--all") };
+  return {
+    name,
+    image: id,
+    containers: () => listContainers(),
+    left: () => listContainers("--all"),
+  };
 }

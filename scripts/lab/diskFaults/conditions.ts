@@ -17,20 +17,20 @@ export const diskPreload = fileURLToPath(new URL("./diskPreload.ts", import.meta
 /** The environment variable with the path of the condition's file. */
 export const diskVariable = "CHAOS_DISK";
 
-export function conditionFileOf(number: number): string {
+export function conditionFileName(number: number): string {
   return `${nodeName(number)}.disk`;
 }
 
 /** @param folder made when the first disk is impaired */
 export function createDiskConditions(folder: string): DiskConditions {
-  const fileOf = (number: number) => join(folder, conditionFileOf(number));
+  const filePath = (number: number) => join(folder, conditionFileName(number));
 
   async function set(number: number, condition: DiskCondition): Promise<void> {
     await makeFolder(folder);
     // Replaced in one step, so that nobody reads half a file.
-    const next = `${fileOf(number)}.next`;
+    const next = `${filePath(number)}.next`;
     await writeFile(next, JSON.stringify(condition));
-    await rename(next, fileOf(number));
+    await rename(next, filePath(number));
   }
 
   return {
@@ -38,7 +38,7 @@ export function createDiskConditions(folder: string): DiskConditions {
       ...command,
       // The preload comes before the program's own file, which is the last argument.
       args: command.args.toSpliced(-1, 0, "--import", diskPreload),
-      env: { ...command.env, [diskVariable]: fileOf(number) },
+      env: { ...command.env, [diskVariable]: filePath(number) },
     }),
     async impair(number, condition) {
       await set(number, condition);

@@ -4,7 +4,7 @@ import type { RpcBehaviour } from "../../local/control/words.ts";
 /** A node by its number, or by its role at that moment. */
 export type Target = number | "leader" | "follower" | "all";
 
-export type NodeAct =
+export type NodeFault =
   | "kill"
   | "pause"
   | "resume"
@@ -23,17 +23,17 @@ export type Partition = {
   readonly stay?: boolean | undefined;
 };
 
-/** Acts on nodes from outside their processes, which last until they are healed. */
-export type LeverAct =
+/** Faults in a node's network, RPC endpoint or clock. They last until they are healed. */
+export type EnvironmentFault =
   | Partition
   | { readonly kind: "slow"; readonly delayMs: number }
   | { readonly kind: "lossy"; readonly lossPercent: number }
   | { readonly kind: "rpc"; readonly behaviour: RpcBehaviour }
   | { readonly kind: "clock"; readonly offMs: number };
 
-export type Action =
-  | { readonly kind: "nodes"; readonly act: NodeAct; readonly targets: readonly Target[] }
-  | { readonly kind: "lever"; readonly act: LeverAct; readonly targets: readonly Target[] }
+export type FaultAction =
+  | { readonly kind: "nodes"; readonly act: NodeFault; readonly targets: readonly Target[] }
+  | { readonly kind: "lever"; readonly act: EnvironmentFault; readonly targets: readonly Target[] }
   | { readonly kind: "handover"; readonly to: Target }
   | { readonly kind: "chain"; readonly act: "stop" | "start" }
   /** `null`: one block per transaction, at once. */
@@ -44,7 +44,7 @@ export type Action =
   | { readonly kind: "start-agents" }
   | { readonly kind: "heal" };
 export type FaultOptions = {
-  readonly action: Action;
+  readonly action: FaultAction;
   readonly dataDir: string;
   /** Whether the data directory is the default, and not one that the user chose. */
   readonly dataDirIsDefault: boolean;

@@ -1,94 +1,100 @@
-/** Carries out a fault in single steps, and says how the cluster should react. */
+/** Executes a fault step by step, and returns how the cluster should react. */
 
 import { ChangeError } from "../../lib/failure.ts";
-import { becomes } from "../../lib/wait.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import type { RpcBehaviour } from "../../local/control/words.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { type Breakable, whilePaused } from "../faultInjector.ts";
-import { leaderIn, numbersThat, type Observation } from "../observation.ts";
-import type { Action, NodeAct, Partition } from "./action.ts";
+import { findLeader, nodesInState, type Observation } from "../observation.ts";
+import type { FaultAction, NodeFault, Partition } from "./action.ts";
 import {
-  afterCuts,
-  afterPartition,
-  afterReturn,
-  allThatRun,
-  asBefore,
-  everybody,
-  whateverBecomesOf,
-  withoutThese,
+  expectAfterCuts,
+  expectAfterPartition,
+  expectAfterReturn,
+  expectAllNodes,
+  expectOthersRegardless,
+  expectRunningNodes,
+  expectUnchanged,
+  expectWithout,
 } from "./expectation.ts";
-import type { Expected } from "./reaction.ts";
+import type { ExpectedState } from "./reaction.ts";
 import { resolveTargets } from "./targets.ts";
 
-/** The cluster for a fault, and who is told of the steps. */
-export type Scene = {
+/** The cluster, its state before the fault, and a logger for the steps. */
+export type FaultContext = {
   readonly cluster: Breakable;
   readonly before: Observation;
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
 /**
  * @returns the state that the cluster should reach
  * @throws ChangeError
  */
-export async function carryOut(action: Action, scene: Scene): Promise<Expected> {
-  const { cluster, before } = scene;
+export async function executeFault(
+  action: FaultAction,
+  context: FaultContext,
+): Promise<ExpectedState> {
+  const { cluster, before } = context;
   switch (action.kind) {
     case "nodes":
-      return strikeNodes(action, scene);
+      return applyToNodes(action, context);
     case "lever":
-      return pullLever(action, scene);
+      return applyEnvironmentFault(action, context);
     case "handover":
-      return { ...allThatRun(before), leader: await handOver(action, scene) };
+      return { ...expectRunningNodes(before), leader: await handOver(action, context) };
     case "chain":
       await cluster.chain[action.act]();
-      return action.act === "start" ? allThatRun(before) : asBefore(before);
+      return action.act === "start" ? expectRunningNodes(before) : expectUnchanged(before);
     case "block-time":
-      await setBlockTime(action.seconds, scene);
-      return asBefore(before);
+      await setBlockTime(action.seconds, context);
+      return expectUnchanged(before);
     case "take-back":
-      await takeBack(action, scene);
-      return asBefore(before);
+      await revertBlocks(action, context);
+      return expectUnchanged(before);
     case "stop-agents":
-      await stopAgents(resolveTargets(action.targets, before), scene);
-      return asBefore(before);
+      await stopAgents(resolveTargets(action.targets, before), context);
+      return expectUnchanged(before);
     case "start-agents":
-      if (await cluster.agents.restore()) return asBefore(before);
+      if (await cluster.agents.restore()) return expectUnchanged(before);
       throw new ChangeError("all guest agents are already running");
     case "heal":
-      await heal(scene);
-      return everybody(before);
+      await heal(context);
+      return expectAllNodes(before);
     default:
       return action satisfies never;
   }
 }
 
-type Of<Kind extends Action["kind"]> = Extract<Action, { readonly kind: Kind }>;
+type ActionOfKind<Kind extends FaultAction["kind"]> = Extract<FaultAction, { readonly kind: Kind }>;
 
-async function strikeNodes({ act, targets }: Of<"nodes">, scene: Scene): Promise<Expected> {
-  const { cluster, before } = scene;
-  const struck =
+async function applyToNodes(
+  { act, targets }: ActionOfKind<"nodes">,
+  context: FaultContext,
+): Promise<ExpectedState> {
+  const { cluster, before } = context;
+  const affected =
     act === "resume" && targets.length === 0
-      ? numbersThat("paused", before)
+      ? nodesInState("paused", before)
       : resolveTargets(targets, before);
-  if (struck.length === 0) throw new ChangeError("no node is paused");
-  const down = struck.find((number) => numbersThat("down", before).includes(number));
+  if (affected.length === 0) throw new ChangeError("no node is paused");
+  const down = affected.find((number) => nodesInState("down", before).includes(number));
   if (down !== undefined && (act === "kill" || act === "pause" || act === "resume")) {
     throw new ChangeError(`${nodeName(down)} does not run`);
   }
-  if (act === "rollback") for (const number of struck) await cluster.disks.requireSaved(number);
-  await Promise.all(struck.map((number) => strikeNode(act, number, scene)));
-  if (act === "save" || act === "clone") return asBefore(before);
-  if (act === "kill" || act === "pause") return withoutThese(struck, before);
-  return afterReturn(act, struck, before);
+  if (act === "rollback") for (const number of affected) await cluster.disks.requireSaved(number);
+  await Promise.all(affected.map((number) => applyToNode(act, number, context)));
+  if (act === "save" || act === "clone") return expectUnchanged(before);
+  if (act === "kill" || act === "pause") return expectWithout(affected, before);
+  return expectAfterReturn(act, affected, before);
 }
 
-async function strikeNode(act: NodeAct, number: number, scene: Scene): Promise<void> {
-  const { nodes, disks, clones } = scene.cluster;
+async function applyToNode(act: NodeFault, number: number, context: FaultContext): Promise<void> {
+  const { nodes, disks, clones } = context.cluster;
   // A node that is paused already must stay paused.
   const copy = (work: () => Promise<void>) =>
-    numbersThat("runs", scene.before).includes(number)
-      ? whilePaused(scene.cluster, number, work)
+    nodesInState("runs", context.before).includes(number)
+      ? whilePaused(context.cluster, number, work)
       : work();
   switch (act) {
     case "kill":
@@ -101,42 +107,45 @@ async function strikeNode(act: NodeAct, number: number, scene: Scene): Promise<v
       await copy(() => clones.prepare(number));
       return clones.start(number);
     case "restart":
-      return startAgain(number, scene, async () => undefined);
+      return restart(number, context, async () => undefined);
     case "wipe":
-      return startAgain(number, scene, () => disks.wipe(number));
+      return restart(number, context, () => disks.wipe(number));
     case "rollback":
-      return startAgain(number, scene, () => disks.restore(number));
+      return restart(number, context, () => disks.restore(number));
     default:
       return act satisfies never;
   }
 }
 
 /** @param work done while the node is down */
-async function startAgain(
+async function restart(
   number: number,
-  { cluster: { nodes }, before }: Scene,
+  { cluster: { nodes }, before }: FaultContext,
   work: () => Promise<void>,
 ): Promise<void> {
-  if (!numbersThat("down", before).includes(number)) await nodes.kill(number);
+  if (!nodesInState("down", before).includes(number)) await nodes.kill(number);
   await work();
   await nodes.start(number);
 }
 
-async function pullLever({ act, targets }: Of<"lever">, scene: Scene): Promise<Expected> {
-  const { cluster, before } = scene;
+async function applyEnvironmentFault(
+  { act, targets }: ActionOfKind<"lever">,
+  context: FaultContext,
+): Promise<ExpectedState> {
+  const { cluster, before } = context;
   const numbers = resolveTargets(targets, before);
-  if (act.kind === "partition") return partition(numbers, act, scene);
+  if (act.kind === "partition") return partition(numbers, act, context);
   await cluster.pull({ ...act, numbers });
-  if (act.kind === "clock") return asBefore(before);
-  if (act.kind === "rpc") await untilHeard(numbers, act.behaviour, scene);
-  return whateverBecomesOf(numbers, before);
+  if (act.kind === "clock") return expectUnchanged(before);
+  if (act.kind === "rpc") await waitForRpcFault(numbers, act.behaviour, context);
+  return expectOthersRegardless(numbers, before);
 }
 
 async function partition(
   numbers: readonly number[],
   { from: named, ...cut }: Partition,
-  { cluster, before }: Scene,
-): Promise<Expected> {
+  { cluster, before }: FaultContext,
+): Promise<ExpectedState> {
   const all = before.nodes.map(({ number }) => number);
   const from = named && resolveTargets(named, before);
   requireOthers(numbers, from ?? all);
@@ -145,10 +154,11 @@ async function partition(
     // If every node is on one of the two sides, the larger side has to serve by itself, whichever side is not heard.
     const isSplit = all.every((number) => numbers.includes(number) !== from.includes(number));
     const smaller = numbers.length <= from.length ? numbers : from;
-    if (isSplit) return afterPartition(smaller, before, cut.oneWay);
+    if (isSplit) return expectAfterPartition(smaller, before, cut.oneWay);
   }
-  if (from === undefined && cut.stay !== true) return afterPartition(numbers, before, cut.oneWay);
-  return afterCuts([...numbers, ...(from ?? [])], before);
+  if (from === undefined && cut.stay !== true)
+    return expectAfterPartition(numbers, before, cut.oneWay);
+  return expectAfterCuts([...numbers, ...(from ?? [])], before);
 }
 
 /** @throws ChangeError if no link would be cut */
@@ -161,29 +171,29 @@ function requireOthers(numbers: readonly number[], from: readonly number[]): voi
   );
 }
 
-const heardWithinMs = 5_000;
+const rpcFaultTimeoutMs = 5_000;
 
 /** Every lie is about the mandate too: the mandate that a node reports shows whether it has heard one. */
-async function untilHeard(
+async function waitForRpcFault(
   numbers: readonly number[],
   behaviour: RpcBehaviour,
-  { cluster, before }: Scene,
+  { cluster, before }: FaultContext,
 ): Promise<void> {
   // A node asks for more than the newest block only when there is a new one.
   await cluster.chain.mine(1);
   if (!behaviour.startsWith("lies-")) return;
-  const mandateOf = ({ nodes }: Observation, wanted: number) =>
-    nodes.find(({ number }) => number === wanted)?.status?.mandate;
-  await becomes(async () => {
+  const findMandate = ({ nodes }: Observation, nodeNumber: number) =>
+    nodes.find(({ number }) => number === nodeNumber)?.status?.mandate;
+  await pollUntil(async () => {
     const now = await cluster.observe();
-    return numbers.every((number) => mandateOf(now, number) !== mandateOf(before, number));
-  }, heardWithinMs);
+    return numbers.every((number) => findMandate(now, number) !== findMandate(before, number));
+  }, rpcFaultTimeoutMs);
 }
 
 /** @returns the number of the node that should lead now */
-async function handOver({ to }: Of<"handover">, scene: Scene): Promise<number> {
-  const { cluster, before, say } = scene;
-  const leader = leaderIn(before.nodes);
+async function handOver({ to }: ActionOfKind<"handover">, context: FaultContext): Promise<number> {
+  const { cluster, before, log } = context;
+  const leader = findLeader(before.nodes);
   if (leader === null) throw new ChangeError("the cluster has no leader that could hand over");
   const [number] = resolveTargets([to], before);
   const successor = before.nodes.find((node) => node.number === number);
@@ -192,41 +202,44 @@ async function handOver({ to }: Of<"handover">, scene: Scene): Promise<number> {
     throw new ChangeError(`${name} leads already; expected a follower`);
   }
   await cluster.handOver(leader.number, successor.number);
-  say(`${name} has named ${nodeName(successor.number)} the next leader`);
+  log(`${name} has named ${nodeName(successor.number)} the next leader`);
   return successor.number;
 }
 
-async function setBlockTime(seconds: number | null, { cluster, say }: Scene): Promise<void> {
+async function setBlockTime(seconds: number | null, { cluster, log }: FaultContext): Promise<void> {
   await cluster.chain.setBlockTime(seconds);
-  say(seconds === null ? "a block per transaction" : `a block every ${seconds} s`);
+  log(seconds === null ? "a block per transaction" : `a block every ${seconds} s`);
 }
 
-async function takeBack({ how, blocks }: Of<"take-back">, scene: Scene): Promise<void> {
-  const taken = await scene.cluster.chain.takeBack(how, blocks);
-  if (taken === 0) {
+async function revertBlocks(
+  { how, blocks }: ActionOfKind<"take-back">,
+  context: FaultContext,
+): Promise<void> {
+  const reverted = await context.cluster.chain.revert(how, blocks);
+  if (reverted === 0) {
     throw new ChangeError(
       "nothing taken back: the newest block is one that made the members, or started them again " +
         "after all had ended; try again once there are later ones, as after a hand-over",
     );
   }
-  const note = taken < blocks ? ", because the earlier ones registered the members" : "";
-  scene.say(`chain: ${taken} of ${blocks} blocks taken back (${how})${note}`);
+  const note = reverted < blocks ? ", because the earlier ones registered the members" : "";
+  context.log(`chain: ${reverted} of ${blocks} blocks taken back (${how})${note}`);
 }
 
-async function stopAgents(numbers: readonly number[], { cluster }: Scene): Promise<void> {
+async function stopAgents(numbers: readonly number[], { cluster }: FaultContext): Promise<void> {
   if (numbers.length === 0) return cluster.agents.stop();
   for (const number of numbers) await cluster.agents.hide(number);
 }
 
 /** Heals the parts in the order in which they need each other. */
-async function heal({ cluster, before }: Scene): Promise<void> {
+async function heal({ cluster, before }: FaultContext): Promise<void> {
   const { agents, chain, clones, nodes } = cluster;
   await agents.restore();
   if (before.head === null) await chain.start();
   await chain.setBlockTime(chain.blockTimeSeconds);
   await cluster.releaseLevers();
   await clones.endAll();
-  for (const number of numbersThat("paused", before)) await nodes.resume(number);
+  for (const number of nodesInState("paused", before)) await nodes.resume(number);
   // Clone and original may have replaced one another until neither was started again.
   const { nodes: now } = await cluster.observe();
   for (const { number, process } of now) if (process === "down") await nodes.start(number);

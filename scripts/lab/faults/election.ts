@@ -3,10 +3,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { elapsed } from "../../lib/elapsed.ts";
 import { readJson } from "../../lib/readJson.ts";
-import { becomes } from "../../lib/wait.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { get } from "../../target/request.ts";
-import { leaderIn, type Observation, observeNode } from "../observation.ts";
+import { findLeader, type Observation, observeNode } from "../observation.ts";
 
 export type ElectionStep = {
   /** Milliseconds since the fault began. */
@@ -40,13 +40,13 @@ export async function watchForNewLeader(
   faultMs: number,
   signal: AbortSignal,
 ): Promise<ElectionStep | null> {
-  const oldLeader = leaderIn(before.nodes);
+  const oldLeader = findLeader(before.nodes);
   const termBefore = Math.max(...before.nodes.map(({ status }) => status?.term ?? 0));
   // The old leader is left out: a frozen one would hold up every round.
   const others = before.nodes.filter((node) => node !== oldLeader);
   for (;;) {
     const isLastRound = signal.aborted;
-    const leader = leaderIn(await Promise.all(others.map(observeNode)));
+    const leader = findLeader(await Promise.all(others.map(observeNode)));
     if (leader?.trouble === null && (leader.status?.term ?? 0) > termBefore) {
       const member = nodeName(leader.number);
       return { afterMs: Date.now() - faultMs, member, event: "serving", message: "serves writes" };
@@ -69,7 +69,7 @@ export async function collectElection(
 ): Promise<readonly ElectionStep[]> {
   if (serving === null) return fetchElectionSteps(after, faultMs);
   let steps: readonly ElectionStep[] = [];
-  await becomes(async () => {
+  await pollUntil(async () => {
     steps = await fetchElectionSteps(after, faultMs);
     return steps.length === 0 || steps.some(({ event }) => event === "new-leader");
   }, timeoutMs);

@@ -3,45 +3,50 @@ import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { isLive } from "../../local/members/status.ts";
 import { nodeName } from "../../target/addresses.ts";
 import {
-  isHampered,
-  leaderIn,
-  numbersThat,
-  numbersThatServe,
+  findLeader,
+  isImpaired,
+  nodesInState,
   type Observation,
   type ObservedNode,
+  servingNodes,
 } from "../observation.ts";
-import type { NodeAct } from "./action.ts";
-import type { Expected } from "./reaction.ts";
+import type { NodeFault } from "./action.ts";
+import type { ExpectedState } from "./reaction.ts";
 
-/** The nodes that serve now go on to. */
-export function asBefore(before: Observation): Expected {
-  return oneSide(expectedToServe(before));
+/** The nodes that serve now continue to serve. */
+export function expectUnchanged(before: Observation): ExpectedState {
+  return expectOneSide(expectedToServe(before));
 }
 
 /** All running nodes serve. */
-export function allThatRun(before: Observation): Expected {
-  return oneSide(without(hampered(before), numbersThat("runs", before)));
+export function expectRunningNodes(before: Observation): ExpectedState {
+  return expectOneSide(without(findImpaired(before), nodesInState("runs", before)));
 }
 
-export function everybody(before: Observation): Expected {
-  return oneSide(before.nodes.map(({ number }) => number));
+export function expectAllNodes(before: Observation): ExpectedState {
+  return expectOneSide(before.nodes.map(({ number }) => number));
 }
 
 /** The other nodes serve without these, which are gone. */
-export function withoutThese(struck: readonly number[], before: Observation): Expected {
-  const expected = ofTheOthers(struck, before);
-  const left = without(struck, numbersThat("runs", before));
-  return { ...expected, note: expected.note ?? tooFew([left], before) };
+export function expectWithout(affected: readonly number[], before: Observation): ExpectedState {
+  const expected = expectOthers(affected, before);
+  const left = without(affected, nodesInState("runs", before));
+  return { ...expected, note: expected.note ?? describeMissingQuorum([left], before) };
 }
 
-/** The other nodes serve, with these or without them. */
-export function whateverBecomesOf(struck: readonly number[], before: Observation): Expected {
-  return { ...ofTheOthers(struck, before), doubtful: struck };
+/** The other nodes serve, whether or not the affected ones do. */
+export function expectOthersRegardless(
+  affected: readonly number[],
+  before: Observation,
+): ExpectedState {
+  return { ...expectOthers(affected, before), doubtful: affected };
 }
 
-function ofTheOthers(struck: readonly number[], before: Observation): Expected {
-  const others = without(struck, expectedToServe(before));
-  return awaitsElection(others, before) ? nobodyOf(others, noElection) : oneSide(others);
+function expectOthers(affected: readonly number[], before: Observation): ExpectedState {
+  const others = without(affected, expectedToServe(before));
+  return awaitsElection(others, before)
+    ? expectNoService(others, noElection)
+    : expectOneSide(others);
 }
 
 /**
@@ -49,26 +54,29 @@ function ofTheOthers(struck: readonly number[], before: Observation): Expected {
  * in trouble before need not recover after another fault.
  */
 function expectedToServe(before: Observation): readonly number[] {
-  if (numbersThatServe(before).length === 0) return [];
+  if (servingNodes(before).length === 0) return [];
   return before.nodes
-    .filter((node) => node.trouble === null || (isLive(node.status) && !isHampered(node)))
+    .filter((node) => node.trouble === null || (isLive(node.status) && !isImpaired(node)))
     .map(({ number }) => number);
 }
 
-/** @param struck reach only each other; if `oneWay`, they hear the others but are not heard */
-export function afterPartition(
-  struck: readonly number[],
+/** @param affected reach only each other; if `oneWay`, they hear the others but are not heard */
+export function expectAfterPartition(
+  affected: readonly number[],
   before: Observation,
   oneWay: boolean,
-): Expected {
-  const running = numbersThat("runs", before);
-  const cutOff = running.filter((number) => struck.includes(number));
-  const others = without(struck, running);
+): ExpectedState {
+  const running = nodesInState("runs", before);
+  const cutOff = running.filter((number) => affected.includes(number));
+  const others = without(affected, running);
   const sides = oneWay ? [others] : [cutOff, others];
-  const headless = sides.filter((side) => awaitsElection(side, before));
+  const leaderless = sides.filter((side) => awaitsElection(side, before));
   return {
-    ...nobodyOf([], headless.length > 0 ? noElection : tooFew([cutOff, others], before)),
-    sides: sides.flatMap((side) => (headless.includes(side) ? singly(side) : [side])),
+    ...expectNoService(
+      [],
+      leaderless.length > 0 ? noElection : describeMissingQuorum([cutOff, others], before),
+    ),
+    sides: sides.flatMap((side) => (leaderless.includes(side) ? toSingletons(side) : [side])),
   };
 }
 
@@ -78,9 +86,9 @@ export function afterPartition(
  *
  * @param ends the ends of the new cuts; those of earlier ones are marked
  */
-export function afterCuts(ends: readonly number[], before: Observation): Expected {
-  const marked = before.nodes.filter(isHampered).map(({ number }) => number);
-  return whateverBecomesOf([...new Set([...ends, ...marked])], before);
+export function expectAfterCuts(ends: readonly number[], before: Observation): ExpectedState {
+  const marked = before.nodes.filter(isImpaired).map(({ number }) => number);
+  return expectOthersRegardless([...new Set([...ends, ...marked])], before);
 }
 
 const noElection =
@@ -90,7 +98,10 @@ const noElection =
  * @param sides groups of running nodes that reach each other
  * @returns `null` if one of them is a quorum
  */
-function tooFew(sides: readonly (readonly number[])[], { nodes }: Observation): string | null {
+function describeMissingQuorum(
+  sides: readonly (readonly number[])[],
+  { nodes }: Observation,
+): string | null {
   const most = Math.max(...sides.map((side) => side.length));
   if (most * 2 > nodes.length) return null;
   const needed = `it takes ${quorumSize(nodes.length)} of ${nodes.length} members`;
@@ -99,81 +110,79 @@ function tooFew(sides: readonly (readonly number[])[], { nodes }: Observation): 
 
 /** Whether a side is without its leader while nobody can be elected. */
 function awaitsElection(side: readonly number[], { nodes, head }: Observation): boolean {
-  const leader = leaderIn(nodes);
+  const leader = findLeader(nodes);
   return head === null && leader !== null && !side.includes(leader.number);
 }
 
-type Returning = Extract<NodeAct, "resume" | "restart" | "wipe" | "rollback">;
+type Returning = Extract<NodeFault, "resume" | "restart" | "wipe" | "rollback">;
 
 /**
- * A restarted node counts only once a quorum that has run on without a break lets it in. If no
- * quorum has, it takes a cold start, which needs every member (protocol, section 8).
+ * A restarted node counts only once a quorum that stayed up lets it rejoin. If no quorum stayed up, it takes a cold start, which needs every member (protocol, section 8).
  */
-export function afterReturn(
+export function expectAfterReturn(
   act: Returning,
-  struck: readonly number[],
+  affected: readonly number[],
   before: Observation,
-): Expected {
+): ExpectedState {
   const { nodes } = before;
-  const out = hampered(before, struck);
+  const out = findImpaired(before, affected);
   const isBack = ({ number, process }: ObservedNode) =>
-    (process === "runs" || struck.includes(number)) && !out.includes(number);
+    (process === "runs" || affected.includes(number)) && !out.includes(number);
   const back = nodes.filter(isBack);
   const absent = nodes.filter((node) => !isBack(node));
-  const hasRunOn = ({ number, status }: ObservedNode) =>
-    struck.includes(number) ? act === "resume" : isLive(status);
-  const quorumRanOn = isQuorum(back.filter(hasRunOn), nodes);
+  const stayedUp = ({ number, status }: ObservedNode) =>
+    affected.includes(number) ? act === "resume" : isLive(status);
+  const quorumStayedUp = isQuorum(back.filter(stayedUp), nodes);
   const numbersBack = back.map(({ number }) => number);
-  if (absent.length === 0 || quorumRanOn || !isQuorum(back, nodes)) {
-    const served = numbersThatServe(before);
+  if (absent.length === 0 || quorumStayedUp || !isQuorum(back, nodes)) {
+    const served = servingNodes(before);
     // The nodes that have come back may be just what the others lacked.
-    const others = served.length * 2 > nodes.length ? served : numbersThat("runs", before);
-    const expected = oneSide(without(out, [...without(struck, others), ...struck]));
-    return { ...expected, note: tooFew([numbersBack], before) };
+    const others = served.length * 2 > nodes.length ? served : nodesInState("runs", before);
+    const expected = expectOneSide(without(out, [...without(affected, others), ...affected]));
+    return { ...expected, note: describeMissingQuorum([numbersBack], before) };
   }
-  return nobodyOf(
+  return expectNoService(
     numbersBack,
     "no service is expected: no quorum has run on without a break, and a cold start needs every " +
-      `member: ${absent.map(absenceOf).join(", ")}`,
+      `member: ${absent.map(describeAbsence).join(", ")}`,
   );
 }
 
-function absenceOf({ number, process, marks }: ObservedNode): string {
-  const hampering = marks.filter(({ hampers }) => hampers).map(({ text }) => text);
+function describeAbsence({ number, process, marks }: ObservedNode): string {
+  const impairments = marks.filter(({ hampers }) => hampers).map(({ text }) => text);
   const name = nodeName(number);
-  return process === "runs" ? `${name} (${hampering.join(", ")})` : `${name} is ${process}`;
+  return process === "runs" ? `${name} (${impairments.join(", ")})` : `${name} is ${process}`;
 }
 
 function isQuorum(some: readonly ObservedNode[], all: readonly ObservedNode[]): boolean {
   return some.length * 2 > all.length;
 }
 
-function oneSide(numbers: readonly number[]): Expected {
+function expectOneSide(numbers: readonly number[]): ExpectedState {
   return { sides: [numbers], doubtful: [], leader: null, note: null };
 }
 
 /**
- * Nodes that cannot be expected to serve, because of what is done to them. Those that serve all the
- * same are left out.
+ * Nodes that cannot be expected to serve, because of a fault on them. Nodes that serve anyway are left out.
  *
- * @param starting they may have served before
+ * @param starting nodes that are restarting, and count even if they served before
  */
-function hampered({ nodes }: Observation, starting: readonly number[] = []): readonly number[] {
+function findImpaired({ nodes }: Observation, starting: readonly number[] = []): readonly number[] {
   return nodes
     .filter(({ number, trouble }) => trouble !== null || starting.includes(number))
-    .filter(isHampered)
+    .filter(isImpaired)
     .map(({ number }) => number);
 }
 
 /** Each node is on a side of its own, so none should serve. */
-function nobodyOf(numbers: readonly number[], note: string | null): Expected {
-  return { sides: singly(numbers), doubtful: [], leader: null, note };
+function expectNoService(numbers: readonly number[], note: string | null): ExpectedState {
+  return { sides: toSingletons(numbers), doubtful: [], leader: null, note };
 }
 
-function singly(numbers: readonly number[]): readonly (readonly number[])[] {
+function toSingletons(numbers: readonly number[]): readonly (readonly number[])[] {
   return numbers.map((number) => [number]);
 }
 
-function without(struck: readonly number[], numbers: readonly number[]): readonly number[] {
-  return numbers.filter((number) => !struck.includes(number));
+function without(affected: readonly number[], numbers: readonly number[]): readonly number[] {
+  return numbers.filter((number) => !affected.includes(number));
 }

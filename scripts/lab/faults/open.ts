@@ -7,28 +7,31 @@ import type { Breakable } from "../faultInjector.ts";
 import { openProcesses } from "../processes/processes.ts";
 import type { FaultOptions } from "./action.ts";
 
-type Chosen = Pick<FaultOptions, "dataDir" | "dataDirIsDefault" | "project">;
+type ClusterSelection = Pick<FaultOptions, "dataDir" | "dataDirIsDefault" | "project">;
 
 /** Opens the named Compose project, or else the local cluster. Rejects if none runs, or several do. */
 export async function openCluster(
-  { dataDir, dataDirIsDefault, project }: Chosen,
-  say: (line: string) => void,
+  { dataDir, dataDirIsDefault, project }: ClusterSelection,
+  log: (line: string) => void,
 ): Promise<Breakable> {
-  if (project !== null) return openComposeNow(project, say);
+  if (project !== null) return loadAndOpenCompose(project, log);
   const cluster = await findLocalCluster({ dataDir, allowsCompose: dataDirIsDefault });
-  if (cluster.kind === "compose") return openComposeNow(cluster.project, say);
+  if (cluster.kind === "compose") return loadAndOpenCompose(cluster.project, log);
   const { layout } = cluster;
   const starter = {
     async carryOut(request: FaultRequest) {
-      await requestChange(layout, request, say);
+      await requestChange(layout, request, log);
     },
     notes: () => requestNotes(layout),
   };
-  return openProcesses(layout, starter, say);
+  return openProcesses(layout, starter, log);
 }
 
 /** Loaded only when it is needed. */
-async function openComposeNow(project: string, say: (line: string) => void): Promise<Breakable> {
+async function loadAndOpenCompose(
+  project: string,
+  log: (line: string) => void,
+): Promise<Breakable> {
   const { openCompose } = await import("../containers/compose.ts");
-  return openCompose(project, say);
+  return openCompose(project, log);
 }

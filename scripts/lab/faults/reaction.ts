@@ -1,9 +1,9 @@
 /** Whether a cluster has adapted to a fault. */
 import { nodeName } from "../../target/addresses.ts";
-import { isHampered, leaderIn, type Observation, type ObservedNode } from "../observation.ts";
+import { findLeader, isImpaired, type Observation, type ObservedNode } from "../observation.ts";
 
 /** The state that a cluster should reach. */
-export type Expected = {
+export type ExpectedState = {
   /** Groups of running nodes that reach each other. Other nodes are expected to be down. */
   readonly sides: readonly (readonly number[])[];
   /** Nodes of which nothing is expected. They may reach, and lead, any side. */
@@ -20,43 +20,43 @@ export type Expected = {
  *
  * @returns what is still missing, for people; `null`: nothing
  */
-export function missingIn(
+export function findUnmetExpectation(
   observation: Observation,
-  expected: Omit<Expected, "note">,
+  expected: Omit<ExpectedState, "note">,
 ): string | null {
   const { sides, doubtful, leader } = expected;
   // A node that was counted out before the fault may have recovered since, and may complete a quorum.
   const recovered = observation.nodes
-    .filter((node) => node.trouble === null && !isHampered(node))
+    .filter((node) => node.trouble === null && !isImpaired(node))
     .map(({ number }) => number)
     .filter((number) => !sides.flat().includes(number));
   const missing = sides.flatMap((side) => {
     const isQuorum = (side.length + doubtful.length) * 2 > observation.nodes.length;
-    return missingOn(
+    return checkSide(
       side,
       isQuorum || sides.length > 1 ? doubtful : [...doubtful, ...recovered],
       observation,
     );
   });
   if (missing.length > 0) return missing.join("; ");
-  if (leader === null || leaderIn(observation.nodes)?.number === leader) return null;
+  if (leader === null || findLeader(observation.nodes)?.number === leader) return null;
   return `${nodeName(leader)} does not lead yet`;
 }
 
 /**
- * After blocks were taken back, nodes go on serving until they next read the chain. Only then does their leader change.
+ * After blocks were reverted, nodes go on serving until they next read the chain. Only then does their leader change.
  *
  * @param mandate the newest one on the chain now
  * @returns the nodes whose leader has another one, for people; `null`: none
  */
-export function outdatedIn({ nodes }: Observation, mandate: number): string | null {
+export function findOutdatedNodes({ nodes }: Observation, mandate: number): string | null {
   const outdated = nodes
     .filter(({ trouble, status }) => trouble === null && status?.leader?.mandate !== mandate)
     .map(({ number }) => `${nodeName(number)} does not follow the chain's mandate ${mandate} yet`);
   return outdated.length === 0 ? null : outdated.join("; ");
 }
 
-function missingOn(
+function checkSide(
   side: readonly number[],
   doubtful: readonly number[],
   { nodes }: Observation,
@@ -64,21 +64,23 @@ function missingOn(
   const members = nodes.filter(({ number }) => side.includes(number));
   const reached = nodes.filter(({ number }) => side.includes(number) || doubtful.includes(number));
   if (reached.length * 2 <= nodes.length) {
-    return members.map(heedlessnessOf).filter((trouble) => trouble !== null);
+    return members.map(checkMinorityNode).filter((trouble) => trouble !== null);
   }
-  const leader = leaderIn(reached);
-  return members.map((member) => troubleOf(member, leader)).filter((trouble) => trouble !== null);
+  const leader = findLeader(reached);
+  return members
+    .map((member) => checkMajorityNode(member, leader))
+    .filter((trouble) => trouble !== null);
 }
 
 /** For a node on a side without a quorum. */
-function heedlessnessOf({ number, status, trouble }: ObservedNode): string | null {
+function checkMinorityNode({ number, status, trouble }: ObservedNode): string | null {
   if (trouble === null) return `${nodeName(number)} has not noticed yet that it has no quorum`;
   // The node is still starting, so its reason to refuse is not known yet.
   const starts = status === null || status.role === "unregistered";
   return starts ? `${nodeName(number)}: ${trouble}` : null;
 }
 
-function troubleOf(member: ObservedNode, leader: ObservedNode | null): string | null {
+function checkMajorityNode(member: ObservedNode, leader: ObservedNode | null): string | null {
   const { number, trouble, status } = member;
   if (trouble !== null) return `${nodeName(number)} does not serve: ${trouble}`;
   if (leader === null) return `${nodeName(number)} has no leader that is in reach`;

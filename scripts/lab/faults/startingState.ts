@@ -3,33 +3,33 @@
  * election in progress must not be taken for a missing member or leader.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { isHampered, leaderIn, type Observation } from "../observation.ts";
+import { findLeader, isImpaired, type Observation } from "../observation.ts";
 
-export type Patience = { readonly looksMax: number; readonly pauseMs: number };
+export type RetryOptions = { readonly attemptsMax: number; readonly pauseMs: number };
 
-/** About five seconds, and longer on a machine where looking is slow. */
-const defaultPatience: Patience = { looksMax: 20, pauseMs: 250 };
+/** About five seconds, and longer on a machine where observing is slow. */
+const defaultRetryOptions: RetryOptions = { attemptsMax: 20, pauseMs: 250 };
 
-/** Looks again while something is wrong that no earlier fault explains. Returns the last observation. */
+/** Observes again while something is wrong that no earlier fault explains. Returns the last observation. */
 export async function observeStartingState(
-  look: () => Promise<Observation>,
-  { looksMax, pauseMs }: Patience = defaultPatience,
+  observe: () => Promise<Observation>,
+  { attemptsMax, pauseMs }: RetryOptions = defaultRetryOptions,
 ): Promise<Observation> {
-  let observation = await look();
+  let observation = await observe();
   // A stopped chain and a slow one look the same at first.
-  if (observation.head === null) observation = await look();
-  for (let looks = 1; looks < looksMax && mayRecover(observation); looks++) {
+  if (observation.head === null) observation = await observe();
+  for (let attempts = 1; attempts < attemptsMax && mayRecover(observation); attempts++) {
     await delay(pauseMs);
-    observation = await look();
+    observation = await observe();
   }
   return observation;
 }
 
 function mayRecover({ nodes, head }: Observation): boolean {
-  const intact = nodes.filter((node) => node.process === "runs" && !isHampered(node));
+  const intact = nodes.filter((node) => node.process === "runs" && !isImpaired(node));
   if (intact.some(({ status }) => status === null)) return true;
   if (intact.length * 2 <= nodes.length) return false;
   // Nobody is elected without the chain.
-  if (leaderIn(nodes) === null) return head !== null;
+  if (findLeader(nodes) === null) return head !== null;
   return intact.some(({ trouble }) => trouble !== null);
 }

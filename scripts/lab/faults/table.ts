@@ -5,64 +5,64 @@ import type { Identity } from "../../local/members/identities.ts";
 import { nodeName } from "../../target/addresses.ts";
 import type { Observation, ObservedNode } from "../observation.ts";
 
-/** Maximum length of a node's trouble in the table. */
+/** Maximum length of a node's problem in the table. */
 const troubleLengthMax = 70;
-/** Below it. */
+/** Maximum length of a problem that is printed below the table. */
 const fullTroubleLengthMax = 1_000;
 const headings = ["process", "role", "term", "leader", "commit", "health"];
 
 /** Each member and the chain, before and after a fault. */
-export function comparisonTable(before: Observation, after: Observation): string {
+export function formatComparisonTable(before: Observation, after: Observation): string {
   const rows = before.nodes.flatMap((node) => {
     const later = after.nodes.find(({ number }) => number === node.number);
     return [
-      [nodeName(node.number), "before", ...cellsOf(node, before.nodes)],
-      ["", "after", ...(later === undefined ? ["has left"] : cellsOf(later, after.nodes))],
+      [nodeName(node.number), "before", ...toCells(node, before.nodes)],
+      ["", "after", ...(later === undefined ? ["has left"] : toCells(later, after.nodes))],
     ];
   });
   const chain = [
-    ["chain", "before", chainText(before)],
-    ["", "after", chainText(after)],
+    ["chain", "before", describeChain(before)],
+    ["", "after", describeChain(after)],
   ];
-  return indented([...columns([["member", "", ...headings], ...rows]), "", ...columns(chain)]);
+  return indent([...columns([["member", "", ...headings], ...rows]), "", ...columns(chain)]);
 }
 
 /** One line per member. */
-export function memberTable({ nodes }: Observation): string {
-  const rows = nodes.map((node) => [nodeName(node.number), ...cellsOf(node, nodes)]);
-  return indented(columns([["member", ...headings], ...rows]));
+export function formatMemberTable({ nodes }: Observation): string {
+  const rows = nodes.map((node) => [nodeName(node.number), ...toCells(node, nodes)]);
+  return indent(columns([["member", ...headings], ...rows]));
 }
 
 /** One line per member, with its identity on the contract. @param identities by the members' URLs */
-export function statusTable(
+export function formatStatusTable(
   { nodes }: Observation,
   identities: ReadonlyMap<string, Identity>,
 ): string {
   const rows = nodes.map((node) => {
     const { tokenId = "-", wallet = "-", slot = "-" } = identities.get(node.url) ?? {};
-    return [nodeName(node.number), tokenId, wallet, String(slot), ...cellsOf(node, nodes)];
+    return [nodeName(node.number), tokenId, wallet, String(slot), ...toCells(node, nodes)];
   });
-  return indented(columns([["member", "token", "wallet", "slot", ...headings], ...rows]));
+  return indent(columns([["member", "token", "wallet", "slot", ...headings], ...rows]));
 }
 
-export function chainText({ head }: Observation): string {
+export function describeChain({ head }: Observation): string {
   return head === null ? "does not answer" : `block ${head}`;
 }
 
-function indented(lines: readonly string[]): string {
+function indent(lines: readonly string[]): string {
   return lines.map((line) => `  ${line}`.trimEnd()).join("\n");
 }
 
 /** Lines for what did not fit into the table: its end often says what to do. */
-export function longTroubles({ nodes }: Observation): readonly string[] {
+export function formatLongProblems({ nodes }: Observation): readonly string[] {
   return nodes.flatMap(({ number, process, trouble }) =>
     process === "runs" && trouble !== null && trouble.length > troubleLengthMax
-      ? [`  ${nodeName(number)}: ${printable(shortened(trouble, fullTroubleLengthMax))}`]
+      ? [`  ${nodeName(number)}: ${printable(truncate(trouble, fullTroubleLengthMax))}`]
       : [],
   );
 }
 
-function cellsOf(node: ObservedNode, nodes: readonly ObservedNode[]): readonly string[] {
+function toCells(node: ObservedNode, nodes: readonly ObservedNode[]): readonly string[] {
   const { process, status, trouble, marks } = node;
   const done = marks.length === 0 ? "" : ` (${marks.map(({ text }) => text).join(", ")})`;
   const health = process === "runs" ? (trouble ?? "serves") : "-";
@@ -73,10 +73,10 @@ function cellsOf(node: ObservedNode, nodes: readonly ObservedNode[]): readonly s
     String(status?.term ?? "-"),
     leader === undefined ? "-" : nodeName(leader.number),
     String(status?.commitIndex ?? "-"),
-    shortened(health, troubleLengthMax) + done,
+    truncate(health, troubleLengthMax) + done,
   ];
 }
 
-function shortened(text: string, lengthMax: number): string {
+function truncate(text: string, lengthMax: number): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax - 1)}…`;
 }

@@ -3,11 +3,11 @@ import { InvalidArgumentError } from "commander";
 import { ChangeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { nodeNumberMax } from "../../target/ports.ts";
-import { leaderIn, type Observation } from "../observation.ts";
+import { findLeader, type Observation } from "../observation.ts";
 import type { Target } from "./action.ts";
 
 /** @throws InvalidArgumentError */
-export function targetOf(text: string): Target {
+export function parseTarget(text: string): Target {
   if (text === "leader" || text === "follower" || text === "all") return text;
   const digits = /^(?:node)?([1-9]\d?)$/.exec(text)?.[1];
   if (digits !== undefined) return Number(digits);
@@ -31,7 +31,7 @@ function resolve(target: Target, { nodes }: Observation): readonly number[] {
   const numbers = nodes.map(({ number }) => number);
   if (target === "all") return numbers;
   if (target === "leader") {
-    const leader = leaderIn(nodes);
+    const leader = findLeader(nodes);
     if (leader === null)
       throw new ChangeError("the cluster has no leader; name a node, such as node2");
     return [leader.number];

@@ -19,9 +19,9 @@ export type LargeCall = {
   readonly isEndless: boolean;
 };
 
-/** Time for the answers of an endless call, which may include all keys of a large store. */
+/** Time for the responses of an endless call, which may include all keys of a large store. */
 const endlessMs = 500;
-const answerMsMax = 30_000;
+const responseMsMax = 30_000;
 
 /** @returns the result in a word or two */
 export function send(url: string, call: LargeCall, body: Uint8Array | null): Promise<string> {
@@ -41,12 +41,12 @@ function sendHttp(
         resolve(isEndless ? "left" : "no answer");
         outgoing.destroy();
       },
-      isEndless ? endlessMs : answerMsMax,
+      isEndless ? endlessMs : responseMsMax,
     );
-    outgoing.on("response", (answer) => {
-      answer.on("error", () => undefined);
-      answer.on("end", () => resolve(String(answer.statusCode)));
-      answer.resume();
+    outgoing.on("response", (response) => {
+      response.on("error", () => undefined);
+      response.on("end", () => resolve(String(response.statusCode)));
+      response.resume();
     });
     outgoing.on("error", (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
     outgoing.on("close", () => {
@@ -71,7 +71,7 @@ function sendGrpc(
     };
     const timer = setTimeout(
       () => end(isEndless ? "left" : "no answer"),
-      isEndless ? endlessMs : answerMsMax,
+      isEndless ? endlessMs : responseMsMax,
     );
     session.on("error", ({ message }) => end(message));
     const stream = session.request({

@@ -15,7 +15,7 @@ import { largestMessages } from "./largestMessages.ts";
 /** Bytes are a third longer in base64. */
 const jsonBytesMax = (requestBytesMax * 4) / 3;
 
-const reading: ReadonlySet<string> = new Set([
+const readOnlyMethods: ReadonlySet<string> = new Set([
   "etcdserverpb.KV/Range",
   "etcdserverpb.Watch/Watch",
   "etcdserverpb.Maintenance/Hash",
@@ -25,27 +25,28 @@ const reading: ReadonlySet<string> = new Set([
 
 export function* etcdCalls(): Generator<LargeCall> {
   for (const [path, method] of Object.entries(calls)) {
-    yield* callsOf(path, method.request, method.isBlocking === true);
+    yield* generateCalls(path, method.request, method.isBlocking === true);
   }
-  for (const [path, { request }] of Object.entries(streams)) yield* callsOf(path, request, true);
+  for (const [path, { request }] of Object.entries(streams))
+    yield* generateCalls(path, request, true);
 }
 
-function* callsOf(
+function* generateCalls(
   path: string,
   schema: Message<unknown>,
   isEndless: boolean,
 ): Generator<LargeCall> {
-  const common = { method: "POST", changesNothing: reading.has(path), isEndless };
+  const common = { method: "POST", changesNothing: readOnlyMethods.has(path), isEndless };
   const jsonPath = Object.keys(paths).find((each) => paths[each] === path);
   const json = { ...common, target: `POST /v3/${jsonPath}`, path: `/v3/${jsonPath}` } as const;
   for (const { shape, make } of largestMessages(schema)) {
     const grpc = { ...common, target: path, path: `/${path}` };
     const encoded = (bytes: number) => encode(schema, make(bytes));
-    const body = () => fitting(encoded, commandBytesMax);
+    const body = () => shrinkToFit(encoded, commandBytesMax);
     yield { ...grpc, protocol: "grpc", shape, body };
     if (jsonPath === undefined) continue;
     const written = (bytes: number) => Buffer.from(JSON.stringify(toJson(schema, make(bytes))));
-    yield { ...json, protocol: "http", shape, body: () => fitting(written, jsonBytesMax) };
+    yield { ...json, protocol: "http", shape, body: () => shrinkToFit(written, jsonBytesMax) };
   }
   if (jsonPath === undefined) return;
   const names = schema.fields.map(({ name }) => name);
@@ -55,7 +56,7 @@ function* callsOf(
 }
 
 /** @param make called with fewer and fewer bytes, until its result is short enough */
-function fitting(make: (bytes: number) => Uint8Array, bytesMax: number): Uint8Array {
+function shrinkToFit(make: (bytes: number) => Uint8Array, bytesMax: number): Uint8Array {
   for (let bytes = bytesMax - 64; ; bytes = Math.floor(bytes / 2)) {
     const body = make(bytes);
     if (body.length <= bytesMax || bytes === 0) return body;

@@ -7,28 +7,28 @@ export type HostileText = { readonly shape: string; readonly make: () => string 
 export function hostileTexts(known: readonly string[], bytesMax: number): readonly HostileText[] {
   const names = known.length === 0 ? ["unknown"] : known;
   const share = Math.floor(bytesMax / names.length) - 64;
-  const ofEach = (value: string): string => {
+  const fillAllFields = (value: string): string => {
     return `{${names.map((name) => `${JSON.stringify(name)}:${value}`).join(",")}}`;
   };
   // Two levels are around it.
   const levels = levelsMax - 2;
   const deep = `${"[".repeat(levels)}${"]".repeat(levels)}`;
   const values: readonly (readonly [shape: string, make: () => string])[] = [
-    ["lists as deep as allowed", () => listOf(deep, share)],
-    ["objects", () => listOf("{}", share)],
+    ["lists as deep as allowed", () => repeatAsList(deep, share)],
+    ["objects", () => repeatAsList("{}", share)],
     ["one number", () => "1".repeat(share)],
-    ["numbers", () => listOf("0", share)],
+    ["numbers", () => repeatAsList("0", share)],
     ["one text", () => `"${"a".repeat(share - 2)}"`],
     ["escaped characters", () => `"${String.raw`\u0001`.repeat((share - 2) / 6)}"`],
     ["lists deeper than allowed", () => "[".repeat(share / 2) + "]".repeat(share / 2)],
   ];
   return [
-    ...values.map(([shape, make]) => ({ shape, make: () => ofEach(make()) })),
+    ...values.map(([shape, make]) => ({ shape, make: () => fillAllFields(make()) })),
     { shape: "unknown fields", make: () => fields(bytesMax) },
   ];
 }
 
-function listOf(element: string, bytesMax: number): string {
+function repeatAsList(element: string, bytesMax: number): string {
   return `[${`${element},`.repeat((bytesMax - 2) / (element.length + 1) - 1)}${element}]`;
 }
 

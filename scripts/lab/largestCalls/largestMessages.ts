@@ -15,13 +15,13 @@ export type LargeMessage = {
 /** A range of keys that only clients write. The caller has put many keys there. */
 export const manyKeys = { from: "many/", to: "many0" } as const;
 
-type Fill = {
+type FillOptions = {
   /** For texts and bytes. As a key and its end, one zero byte stands for all keys. */
   readonly text: string;
   /** The end of a range of keys. */
   readonly end: string;
   readonly number: number;
-  /** Maximum number of results. 0: all, which a limit on answers may refuse before anything is done. */
+  /** Maximum number of results. 0: all, which a limit on responses may refuse before anything is done. */
   readonly limit: number;
   readonly isSet: boolean;
   /** Number of elements for a list, if each takes this many bytes. */
@@ -35,7 +35,7 @@ const operationsMax = 128;
 
 /** The most expensive messages come first, as far as tables can tell that. */
 export function* largestMessages(schema: Message<unknown>): Generator<LargeMessage> {
-  const all: Fill = {
+  const all: FillOptions = {
     text: "\0",
     end: "\0",
     number: 0,
@@ -51,7 +51,7 @@ export function* largestMessages(schema: Message<unknown>): Generator<LargeMessa
   yield { shape: "all keys", make: () => fill(schema, all) };
   const many = { ...all, text: manyKeys.from, end: manyKeys.to };
   yield { shape: "many keys", make: () => fill(schema, many) };
-  for (const [choice, count] of choicesIn(schema)) {
+  for (const [choice, count] of findChoices(schema)) {
     for (let picked = 1; picked < count; picked += 1) {
       const pick = (name: string) => (name === choice ? picked : 0);
       yield {
@@ -117,23 +117,24 @@ function isChoice({ fields }: Message<unknown>): boolean {
   return fields.length > 1 && fields.every((field) => field.optional);
 }
 
-const choiceOf = ({ fields }: Message<unknown>): string => fields.map(({ name }) => name).join("|");
+const choiceName = ({ fields }: Message<unknown>): string =>
+  fields.map(({ name }) => name).join("|");
 
 const hasList = ({ fields }: Message<unknown>): boolean => fields.some((field) => field.repeated);
 
 /** @returns the number of alternatives for each choice, by the choice's name */
-function choicesIn(
+function findChoices(
   schema: Message<unknown>,
   seen = new Set<Message<unknown>>(),
 ): Map<string, number> {
   const found = new Map<string, number>();
   if (seen.has(schema)) return found;
   seen.add(schema);
-  if (isChoice(schema)) found.set(choiceOf(schema), schema.fields.length);
+  if (isChoice(schema)) found.set(choiceName(schema), schema.fields.length);
   for (const { name, type } of schema.fields) {
     if (Array.isArray(type)) found.set(name, type.length);
     if (typeof type === "function") {
-      for (const [inner, count] of choicesIn(type(), seen)) found.set(inner, count);
+      for (const [inner, count] of findChoices(type(), seen)) found.set(inner, count);
     }
   }
   return found;
@@ -141,20 +142,21 @@ function choicesIn(
 
 function fill(
   schema: Message<unknown>,
-  how: Fill,
+  options: FillOptions,
   above: readonly Message<unknown>[] = [],
 ): unknown {
   const { fields, empty } = schema;
   const value: Record<string, unknown> = { ...empty };
   const within = [...above, schema];
-  const picked = isChoice(schema) ? how.pick(choiceOf(schema)) : null;
+  const picked = isChoice(schema) ? options.pick(choiceName(schema)) : null;
   for (const [at, field] of fields.entries()) {
     const { name } = field;
     if (picked !== null && at !== picked) continue;
-    const each = fieldValue(field, name, how, within);
+    const each = fieldValue(field, name, options, within);
     if (each === undefined) continue;
     if (!field.repeated) value[name] = each;
-    else value[name] = Array.from({ length: how.countOf(sizeOf(field, each)) }, () => each);
+    else
+      value[name] = Array.from({ length: options.countOf(encodedSize(field, each)) }, () => each);
   }
   return value;
 }
@@ -162,33 +164,33 @@ function fill(
 function fieldValue(
   { type }: Field,
   name: string,
-  how: Fill,
+  options: FillOptions,
   within: readonly Message<unknown>[],
 ): unknown {
   if (typeof type === "function") {
     const inner = type();
     // A message is left out within itself: `nested` covers that.
     if (within.includes(inner)) return undefined;
-    return fill(inner, how, within);
+    return fill(inner, options, within);
   }
   switch (type) {
     case "bytes":
     case "string":
-      return toBytes(name === "range_end" ? how.end : how.text);
+      return toBytes(name === "range_end" ? options.end : options.text);
     case "bool":
-      return how.isSet;
+      return options.isSet;
     case "uint32":
     case "int":
-      return name === "limit" ? how.limit : how.number;
+      return name === "limit" ? options.limit : options.number;
     case "int64":
     case "uint64":
-      return BigInt(how.number);
+      return BigInt(options.number);
     default:
-      return (type as readonly string[])[how.pick(name)];
+      return (type as readonly string[])[options.pick(name)];
   }
 }
 
-function sizeOf({ type }: Field, value: unknown): number {
+function encodedSize({ type }: Field, value: unknown): number {
   if (typeof type === "function") return encode(type(), value).length;
   return typeof value === "string" ? value.length : 2;
 }

@@ -45,10 +45,10 @@ export function largestValue(schema: Schema, bytesMax: number): unknown {
 }
 
 function longest(values: readonly unknown[]): unknown {
-  return values.toSorted((a, b) => bytesOf(b) - bytesOf(a))[0];
+  return values.toSorted((a, b) => jsonSize(b) - jsonSize(a))[0];
 }
 
-function bytesOf(value: unknown): number {
+function jsonSize(value: unknown): number {
   return Buffer.byteLength(JSON.stringify(value) ?? "");
 }
 
@@ -63,7 +63,7 @@ function largestText({ pattern, maxLength = Infinity }: Schema, bytesMax: number
 function largestList({ items = {}, maxItems }: Schema, bytesMax: number): readonly unknown[] {
   const share = maxItems === undefined ? smallBytes : Math.floor(bytesMax / maxItems) - 1;
   const each = largestValue(items, share);
-  const count = Math.max(0, Math.floor((bytesMax - 2) / (bytesOf(each) + 1)));
+  const count = Math.max(0, Math.floor((bytesMax - 2) / (jsonSize(each) + 1)));
   return Array.from({ length: Math.min(count, maxItems ?? count) }, () => each);
 }
 
@@ -79,7 +79,7 @@ function largestObject(schema: Schema, bytesMax: number): object {
   const valueSchema = additionalProperties === true ? {} : additionalProperties;
   const value = Object.keys(valueSchema).length === 0 ? 0 : largestValue(valueSchema, smallBytes);
   const known = propertyNames?.enum?.map(String);
-  const count = Math.floor(share / (bytesOf(value) + 12));
+  const count = Math.floor(share / (jsonSize(value) + 12));
   const others = known ?? Array.from({ length: Math.max(0, count) }, (_, at) => `a${at}`);
   return Object.fromEntries([...own, ...others.map((name) => [name, value])]);
 }

@@ -6,7 +6,7 @@
  * checked in the end.
  */
 
-type Part = {
+type PatternNode = {
   /** Returns one matching text. @param times for repetitions without an upper bound */
   readonly write: (times: number) => string;
 };
@@ -44,7 +44,7 @@ function createReader(pattern: string): Reader {
   };
 }
 
-function readChoice(reader: Reader): Part {
+function readChoice(reader: Reader): PatternNode {
   const choices = [readSequence(reader)];
   while (reader.take(/\|/) !== null) choices.push(readSequence(reader));
   return {
@@ -55,15 +55,15 @@ function readChoice(reader: Reader): Part {
   };
 }
 
-function readSequence(reader: Reader): Part {
-  const parts: Part[] = [];
+function readSequence(reader: Reader): PatternNode {
+  const parts: PatternNode[] = [];
   while (reader.peek() !== "" && reader.peek() !== "|" && reader.peek() !== ")") {
     parts.push(readRepeated(reader));
   }
   return { write: (times) => parts.map(({ write }) => write(times)).join("") };
 }
 
-function readRepeated(reader: Reader): Part {
+function readRepeated(reader: Reader): PatternNode {
   const { write } = readOne(reader);
   const repetition = reader.take(/[*+?]|\{\d+(?:,\d*)?\}/);
   if (repetition === null) return { write };
@@ -77,7 +77,7 @@ function readRepeated(reader: Reader): Part {
   };
 }
 
-function readOne(reader: Reader): Part {
+function readOne(reader: Reader): PatternNode {
   if (reader.take(/[\^$]/) !== null) return { write: () => "" };
   if (reader.take(/\((?:\?[=!]|\?<[=!])/) !== null) {
     readChoice(reader);

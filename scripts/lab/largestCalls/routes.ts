@@ -20,7 +20,7 @@ type Route = { readonly method: string; readonly path: string; readonly operatio
 /** Maximum length of the URL, below the common limit for headers and URL. */
 const urlBytesMax = 14_000;
 /** Maximum body here. If a route allows more, one such call would take all of the time. */
-const bodyBytesMost = 8 * 1_024 * 1_024;
+const bodyBytesCap = 8 * 1_024 * 1_024;
 
 export async function routeCalls(url: string): Promise<readonly LargeCall[]> {
   const { paths } = (await (await fetch(`${url}/openapi.json`)).json()) as Document;
@@ -32,13 +32,13 @@ export async function routeCalls(url: string): Promise<readonly LargeCall[]> {
   const names = await knownNames(url, routes);
   const calls: LargeCall[] = [];
   for (const route of routes) {
-    const bodyBytesMax = await bodyLimitOf(url, route, names);
-    calls.push(...callsOf(route, names, bodyBytesMax));
+    const bodyBytesMax = await probeBodyLimit(url, route, names);
+    calls.push(...generateCalls(route, names, bodyBytesMax));
   }
   return calls;
 }
 
-function callsOf(
+function generateCalls(
   { method, path, operation }: Route,
   names: ReadonlyMap<string, string>,
   bodyBytesMax: number,
@@ -50,9 +50,9 @@ function callsOf(
     changesNothing: method === "GET",
     isEndless: false,
   } as const;
-  const plain = pathWith(path, (name) => names.get(name) ?? "1");
+  const plain = fillPath(path, (name) => names.get(name) ?? "1");
   const queries = (operation.parameters ?? []).filter((each) => each.in === "query");
-  const queryOf = (parameters: typeof queries): string => {
+  const buildQuery = (parameters: typeof queries): string => {
     const share = Math.floor(urlBytesMax / parameters.length);
     const pairs = parameters.map(({ name, schema }): [string, string] => {
       return [name, String(largestValue(schema, share))];
@@ -61,12 +61,12 @@ function callsOf(
   };
   const inUrl: (readonly [shape: string, path: string])[] = [
     ["as it is", plain],
-    ...queries.map((each) => [`with ${each.name}`, queryOf([each])] as const),
+    ...queries.map((each) => [`with ${each.name}`, buildQuery([each])] as const),
   ];
-  if (queries.length > 1) inUrl.push(["with all of its query", queryOf(queries)]);
+  if (queries.length > 1) inUrl.push(["with all of its query", buildQuery(queries)]);
   if (path.includes("{")) {
     const count = path.split("{").length - 1;
-    const long = pathWith(path, () => "1".repeat(urlBytesMax / count));
+    const long = fillPath(path, () => "1".repeat(urlBytesMax / count));
     inUrl.push(["a long path", long]);
   }
   const [content] = Object.entries(operation.requestBody?.content ?? {});
@@ -78,13 +78,13 @@ function callsOf(
   if (!type.includes("json")) {
     return [{ ...post, shape: "bytes", body: () => Buffer.alloc(bodyBytesMax, "a") }];
   }
-  const bodyOf = (bodySchema: Schema) => () =>
+  const makeBody = (bodySchema: Schema) => () =>
     Buffer.from(JSON.stringify(largestValue(bodySchema, bodyBytesMax)));
   const fields = Object.keys(schema.properties ?? {});
   return [
-    { ...post, shape: "as described", body: bodyOf(schema) },
+    { ...post, shape: "as described", body: makeBody(schema) },
     // Optional fields may exclude one another in ways that no schema states.
-    { ...post, shape: "required fields", body: bodyOf(withoutOptional(schema)) },
+    { ...post, shape: "required fields", body: makeBody(withoutOptional(schema)) },
     ...hostileTexts(fields, bodyBytesMax).map(({ shape, make }) => {
       return { ...post, shape, changesNothing: true, body: () => Buffer.from(make()) };
     }),
@@ -92,15 +92,15 @@ function callsOf(
 }
 
 function withoutOptional({ properties = {}, required = [], ...schema }: Schema): Schema {
-  const kept = Object.entries(properties).filter(([name]) => required.includes(name));
-  return { ...schema, properties: Object.fromEntries(kept) };
+  const requiredProperties = Object.entries(properties).filter(([name]) => required.includes(name));
+  return { ...schema, properties: Object.fromEntries(requiredProperties) };
 }
 
-function pathWith(path: string, givenFor: (name: string) => string): string {
-  return path.replace(/\{(\w+)\}/g, (_, name: string) => encodeURIComponent(givenFor(name)));
+function fillPath(path: string, getParameter: (name: string) => string): string {
+  return path.replace(/\{(\w+)\}/g, (_, name: string) => encodeURIComponent(getParameter(name)));
 }
 
-/** Names from a node's answers, for paths that need one. */
+/** Names from a node's responses, for paths that need one. */
 async function knownNames(
   url: string,
   routes: readonly Route[],
@@ -108,13 +108,13 @@ async function knownNames(
   const names = new Map<string, string>();
   for (const { method, path } of routes) {
     if (method !== "GET" || path.includes("{")) continue;
-    const answer = await fetch(url + path, { signal: AbortSignal.timeout(answerMsMax) });
-    const isJson = answer.headers.get("content-type")?.includes("json") === true;
+    const response = await fetch(url + path, { signal: AbortSignal.timeout(responseMsMax) });
+    const isJson = response.headers.get("content-type")?.includes("json") === true;
     if (!isJson || path === "/openapi.json") {
-      await answer.body?.cancel();
+      await response.body?.cancel();
       continue;
     }
-    JSON.stringify(await answer.json(), (name, value: unknown) => {
+    JSON.stringify(await response.json(), (name, value: unknown) => {
       const isText = typeof value === "string" || typeof value === "number";
       if (isText && !names.has(name)) names.set(name, String(value));
       return value;
@@ -123,29 +123,29 @@ async function knownNames(
   return names;
 }
 
-const answerMsMax = 10_000;
+const responseMsMax = 10_000;
 /** No route allows a body of this length. The refusal says what is allowed. */
 const tooLongBytes = 2 ** 40;
 
 /** @returns 1 MiB if the refusal has another reason */
-function bodyLimitOf(
+function probeBodyLimit(
   url: string,
   { method, path, operation }: Route,
   names: ReadonlyMap<string, string>,
 ): Promise<number> {
-  const otherwise = 1_024 * 1_024;
+  const fallback = 1_024 * 1_024;
   if (operation.requestBody === undefined) return Promise.resolve(0);
   return new Promise((resolve) => {
-    const target = url + pathWith(path, (name) => names.get(name) ?? "1");
+    const target = url + fillPath(path, (name) => names.get(name) ?? "1");
     const headers = { "content-length": tooLongBytes };
-    const outgoing = request(target, { method, headers, agent: false, timeout: answerMsMax });
+    const outgoing = request(target, { method, headers, agent: false, timeout: responseMsMax });
     outgoing.on("timeout", () => outgoing.destroy());
-    outgoing.on("error", () => resolve(otherwise));
-    outgoing.on("close", () => resolve(otherwise));
-    outgoing.on("response", async (answer) => {
-      const text = Buffer.concat(await answer.toArray().catch(() => [])).toString();
+    outgoing.on("error", () => resolve(fallback));
+    outgoing.on("close", () => resolve(fallback));
+    outgoing.on("response", async (response) => {
+      const text = Buffer.concat(await response.toArray().catch(() => [])).toString();
       const [, bytes] = /at most (\d+) bytes/.exec(text) ?? [];
-      resolve(bytes === undefined ? otherwise : Math.min(Number(bytes), bodyBytesMost));
+      resolve(bytes === undefined ? fallback : Math.min(Number(bytes), bodyBytesCap));
       outgoing.destroy();
     });
     outgoing.flushHeaders();

@@ -2,51 +2,53 @@
 import { existsSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { ChangeError } from "../../lib/failure.ts";
-import type { FaultRequest, Note } from "../../local/control/words.ts";
+import type { FaultRequest, NodeFaultLabel } from "../../local/control/words.ts";
 import { agentsName } from "../../local/nodes.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { guestSocket, type Layout } from "../../target/layout.ts";
-import { recordOfRunning } from "../../target/runningCluster.ts";
+import { requireRunningRecord } from "../../target/runningCluster.ts";
 import type { AgentFaults } from "../faultInjector.ts";
 
-const away = ".away";
+const hiddenSuffix = ".away";
 
 export function localAgents(
   layout: Layout,
   { carryOut }: Starter,
-  say: (line: string) => void,
+  log: (line: string) => void,
 ): AgentFaults {
-  const socketOf = (number: number) =>
-    guestSocket(recordOfRunning(layout).socketDir, nodeName(number));
+  const socketPath = (number: number) =>
+    guestSocket(requireRunningRecord(layout).socketDir, nodeName(number));
 
-  async function bringSocketsBack(): Promise<boolean> {
-    let any = false;
-    for (const { number } of recordOfRunning(layout).nodes) {
-      const socket = socketOf(number);
-      if (!existsSync(`${socket}${away}`)) continue;
-      await rename(`${socket}${away}`, socket);
-      say(`${nodeName(number)}'s guest agent is back`);
-      any = true;
+  async function restoreSockets(): Promise<boolean> {
+    let restoredAny = false;
+    for (const { number } of requireRunningRecord(layout).nodes) {
+      const socket = socketPath(number);
+      if (!existsSync(`${socket}${hiddenSuffix}`)) continue;
+      await rename(`${socket}${hiddenSuffix}`, socket);
+      log(`${nodeName(number)}'s guest agent is back`);
+      restoredAny = true;
     }
-    return any;
+    return restoredAny;
   }
 
   return {
     stop: () => carryOut({ kind: "part-fault", act: "stop-agents" }),
     async hide(number) {
       const name = nodeName(number);
-      const socket = socketOf(number);
+      const socket = socketPath(number);
       if (!existsSync(socket))
         throw new ChangeError(`${name}'s guest agent is already unreachable`);
       // The agent goes on listening, under a name that nobody looks for.
-      await rename(socket, `${socket}${away}`);
-      say(`${name}'s guest agent is away`);
+      await rename(socket, `${socket}${hiddenSuffix}`);
+      log(`${name}'s guest agent is unreachable`);
     },
     async restore() {
-      const any = await bringSocketsBack();
-      const theyRun = recordOfRunning(layout).processes.some(({ name }) => name === agentsName);
-      if (!theyRun) await carryOut({ kind: "part-fault", act: "start-agents" });
-      return any || !theyRun;
+      const restoredAny = await restoreSockets();
+      const areRunning = requireRunningRecord(layout).processes.some(
+        ({ name }) => name === agentsName,
+      );
+      if (!areRunning) await carryOut({ kind: "part-fault", act: "start-agents" });
+      return restoredAny || !areRunning;
     },
   };
 }
@@ -54,5 +56,5 @@ export function localAgents(
 /** The part that runs the processes: in this process, or at the other end of a socket. */
 export type Starter = {
   carryOut(request: FaultRequest): Promise<void>;
-  notes(): Promise<readonly Note[]>;
+  notes(): Promise<readonly NodeFaultLabel[]>;
 };

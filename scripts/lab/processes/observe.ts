@@ -1,11 +1,11 @@
 /** The state of a cluster of processes, as seen from outside. */
 import { existsSync } from "node:fs";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { isRunning } from "../../lib/identity.ts";
 import { isStopped } from "../../lib/stopped.ts";
-import { headOf } from "../../local/chain/blocks.ts";
-import type { Note } from "../../local/control/words.ts";
-import { nodeName, nodeUrl, rpcUrlOf } from "../../target/addresses.ts";
+import { fetchBlockNumber } from "../../local/chain/blocks.ts";
+import type { NodeFaultLabel } from "../../local/control/words.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
 import { guestSocket } from "../../target/layout.ts";
 import type { ClusterRecord } from "../../target/record.ts";
 import { agentlessMark, type Observation, type ObservedNode, observeNode } from "../observation.ts";
@@ -13,28 +13,33 @@ import { agentlessMark, type Observation, type ObservedNode, observeNode } from 
 const chainTimeoutMs = 2_000;
 
 /** @param notes faults on single nodes that the starter knows of */
-export async function observe(record: ClusterRecord, notes: readonly Note[]): Promise<Observation> {
+export async function observe(
+  record: ClusterRecord,
+  notes: readonly NodeFaultLabel[],
+): Promise<Observation> {
   const [nodes, head] = await Promise.all([
-    Promise.all(record.nodes.map(({ number }) => observeNode(seenOf(record, number, notes)))),
-    headOf(rpcEndpoint(rpcUrlOf(record.basePort), 0, chainTimeoutMs)).catch(() => null),
+    Promise.all(record.nodes.map(({ number }) => observeNode(describeNode(record, number, notes)))),
+    fetchBlockNumber(createRpcEndpoint(localRpcUrl(record.basePort), 0, chainTimeoutMs)).catch(
+      () => null,
+    ),
   ]);
   return { nodes, head };
 }
 
-function seenOf(record: ClusterRecord, number: number, notes: readonly Note[]) {
+function describeNode(record: ClusterRecord, number: number, notes: readonly NodeFaultLabel[]) {
   const own = notes.filter((note) => note.number === number);
   return {
     number,
     url: nodeUrl(record, number),
-    process: processOf(record, nodeName(number)),
+    process: readProcessState(record, nodeName(number)),
     marks: [...(hasAgent(record, number) ? [] : [agentlessMark]), ...own],
   };
 }
 
-function processOf({ processes }: ClusterRecord, name: string): ObservedNode["process"] {
+function readProcessState({ processes }: ClusterRecord, name: string): ObservedNode["process"] {
   const process = processes.find((each) => each.name === name);
   if (process === undefined || !isRunning(process)) return "down";
-  // If the system does not tell, the node is asked instead, and does not answer.
+  // If the system does not report it, the node is asked instead, and does not answer.
   return isStopped(process.pid) === true ? "paused" : "runs";
 }
 

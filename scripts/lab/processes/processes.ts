@@ -1,20 +1,23 @@
-/** The cluster that `npm start` runs. Faults are up to its starter, or are done on its disks. */
+/**
+ * Fault injection for the cluster that `npm start` runs. Faults are sent to its starter process, or applied directly to
+ * its disks.
+ */
 
 import { existsSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { makePrivateFolder } from "../../../node/src/folder.ts";
 import { findContracts } from "../../contracts/contracts.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import { becomes } from "../../lib/wait.ts";
-import { blocksOf, handOver } from "../../local/chain/blocks.ts";
+import { pollUntil } from "../../lib/wait.ts";
+import { createBlockControls, handOver } from "../../local/chain/blocks.ts";
 import { cloneName } from "../../local/control/faults.ts";
-import { statusAt } from "../../local/members/status.ts";
+import { fetchStatus } from "../../local/members/status.ts";
 import { cloneDisk, cloneUrl } from "../../local/network/levers.ts";
-import { nodeName, nodeUrl, rpcUrlOf } from "../../target/addresses.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
 import type { Layout } from "../../target/layout.ts";
-import { recordOfRunning } from "../../target/runningCluster.ts";
+import { requireRunningRecord } from "../../target/runningCluster.ts";
 import { copyInto, emptyFolder } from "../disks.ts";
 import {
   type Breakable,
@@ -27,23 +30,23 @@ import { localAgents, type Starter } from "./agents.ts";
 import { observe } from "./observe.ts";
 
 const rpcTimeoutMs = 10_000;
-/** The role that a node reports before it has read its place from the chain. */
-const unborn = "unregistered";
+/** The role that a node reports before it has read its role from the chain. */
+const initialRole = "unregistered";
 
 /** @throws ChangeError that says how to start a cluster, if none runs on the data directory */
 export function openProcesses(
   layout: Layout,
   starter: Starter,
-  say: (line: string) => void,
+  log: (line: string) => void,
 ): Breakable {
-  const { basePort, blockTimeSeconds } = recordOfRunning(layout);
-  const rpc = rpcEndpoint(rpcUrlOf(basePort), 0, rpcTimeoutMs);
-  const order = (act: "kill" | "start" | "pause" | "resume") => (number: number) =>
+  const { basePort, blockTimeSeconds } = requireRunningRecord(layout);
+  const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, rpcTimeoutMs);
+  const nodeCommand = (act: "kill" | "start" | "pause" | "resume") => (number: number) =>
     starter.carryOut({ kind: "node-fault", act, number });
-  const orderPart = (act: "stop-chain" | "start-chain" | "let-go") => () =>
+  const clusterCommand = (act: "stop-chain" | "start-chain" | "let-go") => () =>
     starter.carryOut({ kind: "part-fault", act });
-  const contractNow = async () => {
-    const { deployment } = recordOfRunning(layout);
+  const getContract = async () => {
+    const { deployment } = requireRunningRecord(layout);
     if (deployment !== null) return deployment.contract;
     throw new ChangeError("there is no contract yet: the cluster starts");
   };
@@ -51,30 +54,30 @@ export function openProcesses(
     async observe() {
       // A starter that is starting or stopping takes no requests. Then there are no faults by hand.
       const notes = await starter.notes().catch(() => []);
-      return observe(recordOfRunning(layout), notes);
+      return observe(requireRunningRecord(layout), notes);
     },
-    contracts: async () => findContracts(rpc, await contractNow()),
+    contracts: async () => findContracts(rpc, await getContract()),
     nodes: {
-      kill: order("kill"),
-      start: order("start"),
-      pause: order("pause"),
-      resume: order("resume"),
+      kill: nodeCommand("kill"),
+      start: nodeCommand("start"),
+      pause: nodeCommand("pause"),
+      resume: nodeCommand("resume"),
     },
     clones: localClones(layout, starter),
-    disks: localDisks(layout, say),
+    disks: localDisks(layout, log),
     chain: {
-      ...blocksOf(rpc, contractNow),
-      stop: orderPart("stop-chain"),
-      start: orderPart("start-chain"),
+      ...createBlockControls(rpc, getContract),
+      stop: clusterCommand("stop-chain"),
+      start: clusterCommand("start-chain"),
       blockTimeSeconds,
     },
-    agents: localAgents(layout, starter, say),
+    agents: localAgents(layout, starter, log),
     pull: starter.carryOut,
-    releaseLevers: orderPart("let-go"),
+    releaseLevers: clusterCommand("let-go"),
     async handOver(leader, successor) {
-      const record = recordOfRunning(layout);
+      const record = requireRunningRecord(layout);
       await handOver(rpc, {
-        contract: await contractNow(),
+        contract: await getContract(),
         leader: nodeUrl(record, leader),
         successor: nodeUrl(record, successor),
       });
@@ -84,7 +87,7 @@ export function openProcesses(
 
 function localClones(layout: Layout, { carryOut }: Starter): CloneFaults {
   const runs = (number: number) =>
-    recordOfRunning(layout).processes.some(({ name }) => name === cloneName(number));
+    requireRunningRecord(layout).processes.some(({ name }) => name === cloneName(number));
   return {
     async prepare(number) {
       if (runs(number)) throw new ChangeError(`${cloneName(number)} runs already; heal ends it`);
@@ -92,12 +95,14 @@ function localClones(layout: Layout, { carryOut }: Starter): CloneFaults {
     },
     async start(number) {
       await carryOut({ kind: "node-fault", act: "clone", number });
-      const url = cloneUrl(recordOfRunning(layout), number);
-      const knowsItself = async () => ((await statusAt(url))?.role ?? unborn) !== unborn;
-      await becomes(knowsItself, cloneReadyWithinMs);
+      const url = cloneUrl(requireRunningRecord(layout), number);
+      const knowsRole = async () => ((await fetchStatus(url))?.role ?? initialRole) !== initialRole;
+      await pollUntil(knowsRole, cloneReadyWithinMs);
     },
     async endAll() {
-      for (const { number } of recordOfRunning(layout).nodes.filter((node) => runs(node.number))) {
+      for (const { number } of requireRunningRecord(layout).nodes.filter((node) =>
+        runs(node.number),
+      )) {
         await carryOut({ kind: "node-fault", act: "end-clone", number });
       }
     },
@@ -105,26 +110,26 @@ function localClones(layout: Layout, { carryOut }: Starter): CloneFaults {
 }
 
 /** The disks of local nodes: folders. */
-export function localDisks(layout: Layout, say: (line: string) => void): DiskFaults {
-  const diskOf = (number: number) => layout.nodeDir(nodeName(number));
-  const savedOf = (number: number) => join(layout.savedDir, nodeName(number));
+export function localDisks(layout: Layout, log: (line: string) => void): DiskFaults {
+  const diskPath = (number: number) => layout.nodeDir(nodeName(number));
+  const savedPath = (number: number) => join(layout.savedDir, nodeName(number));
   return {
     async save(number) {
       // The new copy replaces the old one only once it is complete.
-      const next = `${savedOf(number)}.next`;
-      await copyDisk(diskOf(number), next);
-      await rm(savedOf(number), { recursive: true, force: true });
-      await rename(next, savedOf(number));
-      say(`${nodeName(number)}'s disk kept below ${layout.savedDir}`);
+      const next = `${savedPath(number)}.next`;
+      await copyDisk(diskPath(number), next);
+      await rm(savedPath(number), { recursive: true, force: true });
+      await rename(next, savedPath(number));
+      log(`${nodeName(number)}'s disk kept below ${layout.savedDir}`);
     },
     async requireSaved(number) {
-      if (!existsSync(savedOf(number))) throw noSavedDiskError(number);
+      if (!existsSync(savedPath(number))) throw noSavedDiskError(number);
     },
     async restore(number) {
-      await emptyFolder(diskOf(number));
-      await copyInto(savedOf(number), diskOf(number));
+      await emptyFolder(diskPath(number));
+      await copyInto(savedPath(number), diskPath(number));
     },
-    wipe: (number) => emptyFolder(diskOf(number)),
+    wipe: (number) => emptyFolder(diskPath(number)),
   };
 }
 

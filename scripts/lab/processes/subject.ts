@@ -1,4 +1,4 @@
-/** The cluster of `npm start`, with all means for faults in its nodes' path. */
+/** Starts the cluster of `npm start` with fault injection enabled. */
 import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -6,56 +6,58 @@ import type { Cluster } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { startCluster } from "../../local/launch.ts";
-import { openLevers } from "../../local/network/levers.ts";
+import { openFaultInjection } from "../../local/network/levers.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { type Layout, layoutOf } from "../../target/layout.ts";
 import { firstNumbers } from "../../target/ports.ts";
 import { createDiskConditions } from "../diskFaults/conditions.ts";
 import { openSmallDisks } from "../disks.ts";
 import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
-import { type Subject, type SubjectOptions, unseen } from "../subject.ts";
+import { type ClusterUnderTest, type ClusterUnderTestOptions, unseen } from "../subject.ts";
 import type { Starter } from "./agents.ts";
 import { openProcesses } from "./processes.ts";
 
 /** @throws StartError. Then nothing is left running */
 export async function startProcesses(
-  { dataDir, ...options }: SubjectOptions,
+  { dataDir, ...options }: ClusterUnderTestOptions,
   signal: AbortSignal,
-): Promise<Subject> {
+): Promise<ClusterUnderTest> {
   const { nodeCount, report } = options;
   const layout = layoutOf(join(dataDir, "cluster"));
   const numbers = firstNumbers(nodeCount);
-  const levers = await openLevers(layout, report);
+  const faultInjection = await openFaultInjection(layout, report);
   const diskFolder = (number: number) => layout.nodeDir(nodeName(number));
   const disks = await openSmallDisks(numbers.map(diskFolder));
   const conditions = createDiskConditions(layout.faultsDir);
   const adaptNode: AdaptNode = (number, command) =>
-    levers.adaptNode(number, conditions.adapt(number, command));
+    faultInjection.adaptNode(number, conditions.adapt(number, command));
   const end = async (cluster: Cluster | null, keepDisks: boolean) => {
     await cluster?.stop();
-    await levers.close();
-    await disks.settle(keepDisks ? join(dataDir, "disks") : null);
+    await faultInjection.close();
+    await disks.close(keepDisks ? join(dataDir, "disks") : null);
     await rm(layout.savedDir, { recursive: true, force: true });
   };
   const started = await startCluster(
-    { ...options, ...levers, adaptNode, dataDir: layout.dataDir },
+    { ...options, ...faultInjection, adaptNode, dataDir: layout.dataDir },
     signal,
   ).catch(async (error: unknown) => {
     await end(null, false);
     throw error;
   });
-  const cluster = openProcesses(layout, starterHere(started), () => undefined);
+  const cluster = openProcesses(layout, inProcessStarter(started), () => undefined);
   return {
     cluster,
     nodes: started.nodes.map(({ name, url }) => ({ name, url })),
     workloads: null,
-    lacks: new Map(disks.unfillable === null ? [] : [["mount", disks.unfillable]]),
+    unsupported: new Map(
+      disks.unfillableReason === null ? [] : [["mount", disks.unfillableReason]],
+    ),
     fillDisk: disks.fill,
     impairDisk: conditions.impair,
     diskFolder,
-    onDelivery: levers.onDelivery,
+    onDelivery: faultInjection.onDelivery,
     async evidence() {
-      const logs = numbers.flatMap((number) => nodeLogsOf(number, layout));
+      const logs = numbers.flatMap((number) => readNodeLogs(number, layout));
       return {
         elections: logs.flatMap(({ elections }) => elections),
         endings: logs.flatMap(({ endings }) => endings),
@@ -67,14 +69,14 @@ export async function startProcesses(
 }
 
 /** Calls the starter directly, not over its socket: each fault has begun when the call returns. */
-function starterHere({ faults }: Cluster): Starter {
+function inProcessStarter({ faults }: Cluster): Starter {
   return {
-    carryOut: async (request) => void (await faults.carryOut(request)),
+    carryOut: async (request) => void (await faults.execute(request)),
     notes: async () => faults.notes(),
   };
 }
 
-function nodeLogsOf(number: number, layout: Layout): readonly NodeReports[] {
+function readNodeLogs(number: number, layout: Layout): readonly NodeReports[] {
   return [nodeName(number), cloneName(number)]
     .filter((name) => existsSync(layout.log(name)))
     .map((name) => readNodeLog(name, readFileSync(layout.log(name), "utf8")));

@@ -1,6 +1,6 @@
 /**
  * The drift of a series: the median slope between all pairs of its samples (Theil and Sen).
- * Outliers such as a slow answer or a garbage collection hardly move it.
+ * Outliers such as a slow response or a garbage collection hardly move it.
  *
  * Pairs are made within one boot of one node: a restart empties memory, and says nothing of growth.
  */
@@ -23,13 +23,13 @@ const pointsPerBootMax = 400;
 const secondsPerHour = 3_600;
 
 /** null: there are too few points. */
-export function driftOf(points: readonly Point[]): Drift | null {
+export function computeDrift(points: readonly Point[]): Drift | null {
   if (points.length < pointsMin) return null;
-  const boots = [...Map.groupBy(points, ({ boot }) => boot).values()].map(thinned);
+  const boots = [...Map.groupBy(points, ({ boot }) => boot).values()].map(downsample);
   const slopes = boots.flatMap(slopesWithin);
   if (slopes.length === 0) return null;
   const perSecond = median(slopes);
-  const seconds = Math.max(...boots.map(spanOf));
+  const seconds = Math.max(...boots.map(durationSeconds));
   const tenth = Math.ceil(points.length / 10);
   const values = points.map(({ value }) => value);
   return {
@@ -42,15 +42,17 @@ export function driftOf(points: readonly Point[]): Drift | null {
 }
 
 /** Leaves out the time in which each boot warmed up: some caches and tables fill only once. */
-export function warmedUp(points: readonly Point[], warmUpSeconds: number): readonly Point[] {
-  const begun = new Map<number, number>();
+export function dropWarmUp(points: readonly Point[], warmUpSeconds: number): readonly Point[] {
+  const startSeconds = new Map<number, number>();
   for (const { boot, seconds } of points) {
-    begun.set(boot, Math.min(seconds, begun.get(boot) ?? Number.POSITIVE_INFINITY));
+    startSeconds.set(boot, Math.min(seconds, startSeconds.get(boot) ?? Number.POSITIVE_INFINITY));
   }
-  return points.filter(({ boot, seconds }) => seconds - (begun.get(boot) ?? 0) >= warmUpSeconds);
+  return points.filter(
+    ({ boot, seconds }) => seconds - (startSeconds.get(boot) ?? 0) >= warmUpSeconds,
+  );
 }
 
-function thinned(points: readonly Point[]): readonly Point[] {
+function downsample(points: readonly Point[]): readonly Point[] {
   const step = Math.ceil(points.length / pointsPerBootMax);
   return points.filter((_, position) => position % step === 0);
 }
@@ -64,7 +66,7 @@ function slopesWithin(points: readonly Point[]): number[] {
   );
 }
 
-function spanOf(points: readonly Point[]): number {
+function durationSeconds(points: readonly Point[]): number {
   return (points.at(-1)?.seconds ?? 0) - (points[0]?.seconds ?? 0);
 }
 

@@ -4,7 +4,7 @@ import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
 
 export type Load = {
-  /** Waits for acknowledgements of the writes under way, up to the time-out. */
+  /** Waits for acknowledgements of the writes in flight, up to the time-out. */
   stop(timeoutMs: number): Promise<Outcome>;
 };
 
@@ -12,7 +12,7 @@ export type Outcome = {
   readonly acknowledged: number;
   /** Requests that were sent again, for whatever reason. */
   readonly retries: number;
-  /** Writes that were sent and never acknowledged. They may have been carried out. */
+  /** Writes that were sent and never acknowledged. They may have been applied. */
   readonly open: number;
 };
 
@@ -24,7 +24,7 @@ export function startLoad(urls: () => readonly string[], clients: number): Load 
   const ending = new AbortController();
   const { signal } = ending;
   let stopping = false;
-  let [begun, sent, acknowledged] = [0, 0, 0];
+  let [started, sent, acknowledged] = [0, 0, 0];
 
   const sending: typeof fetch = (url, init) => {
     if (init?.method === "POST") sent += 1;
@@ -36,11 +36,11 @@ export function startLoad(urls: () => readonly string[], clients: number): Load 
       const all = urls();
       const first = turn % all.length;
       // A client stays with the node that answers, so a new one starts at each node in turn.
-      const counter = counterAt([...all.slice(first), ...all.slice(0, first)], sending);
+      const counter = createCounterClient([...all.slice(first), ...all.slice(0, first)], sending);
       await counter.call("GET /counter", { signal }).catch(() => undefined);
       for (let left = writesPerRead; left > 0 && !stopping; left--) {
         const dueMs = performance.now() + paceMs;
-        begun += 1;
+        started += 1;
         await counter.call("POST /increment", { signal, timeoutMs: Number.POSITIVE_INFINITY }).then(
           () => {
             acknowledged += 1;
@@ -59,12 +59,12 @@ export function startLoad(urls: () => readonly string[], clients: number): Load 
       await Promise.race([Promise.all(running), delay(timeoutMs, undefined, { ref: false })]);
       ending.abort();
       await Promise.all(running);
-      return { acknowledged, retries: sent - begun, open: begun - acknowledged };
+      return { acknowledged, retries: sent - started, open: started - acknowledged };
     },
   };
 }
 
-export function counterAt(
+export function createCounterClient(
   members: readonly string[],
   fetch: typeof globalThis.fetch = globalThis.fetch,
 ) {

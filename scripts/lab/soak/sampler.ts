@@ -6,62 +6,62 @@ import { usageOf } from "../../lib/usage.ts";
 import type { ClusterNode } from "../../local/clusterType.ts";
 import type { Sample } from "./series.ts";
 
-const askTimeoutMs = 5_000;
+const requestTimeoutMs = 5_000;
 const bytesPerMib = 1_048_576;
 const msPerSecond = 1_000;
 
 export async function sampleNode(node: ClusterNode, seconds: number): Promise<Sample> {
   const pid = node.pid();
   const [metrics, log, status] = await Promise.all([
-    ask(`${node.url}/metrics`),
-    ask(`${node.url}/log?limit=1`),
-    ask(`${node.url}/status`),
+    fetchTimed(`${node.url}/metrics`),
+    fetchTimed(`${node.url}/log?limit=1`),
+    fetchTimed(`${node.url}/status`),
   ]);
-  const bytes = metricOf(metrics?.text, "heap_used_bytes");
-  const delay = metricOf(metrics?.text, "event_loop_delay_seconds");
+  const bytes = parseMetric(metrics?.text, "heap_used_bytes");
+  const delay = parseMetric(metrics?.text, "event_loop_delay_seconds");
   return {
     seconds: round(seconds, 1),
     node: node.name,
     pid,
     rssMiB: round(usageOf(node)?.rssMiB ?? null, 1),
     heapMiB: round(bytes === null ? null : bytes / bytesPerMib, 1),
-    handles: pid === null ? null : handlesOf(pid),
+    handles: pid === null ? null : countHandles(pid),
     eventLoopDelayMs: round(delay === null ? null : delay * msPerSecond, 1),
-    journalMiB: round(bytesIn(node.dataDir) / bytesPerMib, 2),
-    logEntries: entriesOf(log?.text),
+    journalMiB: round(directorySize(node.dataDir) / bytesPerMib, 2),
+    logEntries: countLogEntries(log?.text),
     statusMs: round(status?.tookMs ?? null, 2),
   };
 }
 
-type Answer = { readonly text: string; readonly tookMs: number };
+type TimedResponse = { readonly text: string; readonly tookMs: number };
 
 /** null: the node does not answer. */
-async function ask(url: string): Promise<Answer | null> {
+async function fetchTimed(url: string): Promise<TimedResponse | null> {
   try {
     const sinceMs = performance.now();
-    const answer = await fetch(url, { signal: AbortSignal.timeout(askTimeoutMs) });
-    const text = await answer.text();
-    return answer.ok ? { text, tookMs: performance.now() - sinceMs } : null;
+    const response = await fetch(url, { signal: AbortSignal.timeout(requestTimeoutMs) });
+    const text = await response.text();
+    return response.ok ? { text, tookMs: performance.now() - sinceMs } : null;
   } catch {
     return null;
   }
 }
 
-export function metricOf(text: string | undefined, name: string): number | null {
+export function parseMetric(text: string | undefined, name: string): number | null {
   const value = new RegExp(`^dstack_cluster_${name} (\\S+)$`, "m").exec(text ?? "")?.[1];
   return value === undefined ? null : Number(value);
 }
 
 const logSchema = z.object({ firstIndex: z.number(), lastIndex: z.number() });
 
-function entriesOf(text: string | undefined): number | null {
+function countLogEntries(text: string | undefined): number | null {
   if (text === undefined) return null;
   const { firstIndex, lastIndex } = logSchema.parse(JSON.parse(text));
   return lastIndex - firstIndex + 1;
 }
 
 /** null: there is no /proc. */
-function handlesOf(pid: number): number | null {
+function countHandles(pid: number): number | null {
   try {
     return readdirSync(`/proc/${pid}/fd`).length;
   } catch {
@@ -69,14 +69,14 @@ function handlesOf(pid: number): number | null {
   }
 }
 
-function bytesIn(directory: string): number {
+function directorySize(directory: string): number {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
-    .reduce((sum, { parentPath, name }) => sum + bytesOf(join(parentPath, name)), 0);
+    .reduce((sum, { parentPath, name }) => sum + fileSize(join(parentPath, name)), 0);
 }
 
 /** A segment's file may be gone by now. */
-function bytesOf(path: string): number {
+function fileSize(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }
 

@@ -26,7 +26,7 @@ export const series = {
   eventLoopDelayMs: { about: "event-loop delay, p99", unit: "ms", growthMax: 100 },
   journalMiB: { about: "files of the data directory", unit: "MiB", growthMax: 96 },
   logEntries: { about: "log entries kept", unit: "", growthMax: 30_000 },
-  statusMs: { about: "answer of /status", unit: "ms", growthMax: 100 },
+  statusMs: { about: "latency of /status", unit: "ms", growthMax: 100 },
 } as const satisfies Record<string, Series>;
 
 export type SeriesName = keyof typeof series;

@@ -1,5 +1,5 @@
 /** The verdict on a run: the drift of each node's series, and whether each write counted once. */
-import { type Drift, driftOf, type Point, warmedUp } from "./drift.ts";
+import { computeDrift, type Drift, dropWarmUp, type Point } from "./drift.ts";
 import type { Outcome } from "./load.ts";
 import { type Sample, type SeriesName, series, seriesNames } from "./series.ts";
 
@@ -12,7 +12,7 @@ export type Finding = {
 };
 
 /** Compares the counter with the writes that were acknowledged. */
-export type Accounts = Outcome & {
+export type WriteAudit = Outcome & {
   readonly before: number;
   readonly after: number;
   readonly verdict: "each counted once" | "acknowledged writes are lost" | "writes counted twice";
@@ -22,18 +22,21 @@ export type Accounts = Outcome & {
 const warmUpShare = 0.25;
 const warmUpSecondsMax = 1_800;
 
-export function warmUpOf(runSeconds: number): number {
+export function computeWarmUpSeconds(runSeconds: number): number {
   return Math.min(runSeconds * warmUpShare, warmUpSecondsMax);
 }
 
-export function findingsOf(samples: readonly Sample[], warmUpSeconds: number): readonly Finding[] {
+export function analyzeSamples(
+  samples: readonly Sample[],
+  warmUpSeconds: number,
+): readonly Finding[] {
   const nodes = [...Map.groupBy(samples, ({ node }) => node)];
   return seriesNames.flatMap((name) =>
-    nodes.map(([node, ofNode]) => findingOf(node, name, ofNode, warmUpSeconds)),
+    nodes.map(([node, nodeSamples]) => analyzeSeries(node, name, nodeSamples, warmUpSeconds)),
   );
 }
 
-function findingOf(
+function analyzeSeries(
   node: string,
   name: SeriesName,
   samples: readonly Sample[],
@@ -42,12 +45,12 @@ function findingOf(
   const points = samples.flatMap(({ seconds, pid, [name]: value }): Point[] =>
     pid === null || value === null ? [] : [{ seconds, value, boot: pid }],
   );
-  const drift = driftOf(warmedUp(points, warmUpSeconds));
+  const drift = computeDrift(dropWarmUp(points, warmUpSeconds));
   return { node, name, drift, grows: drift !== null && drift.growth > series[name].growthMax };
 }
 
-/** An open write may or may not have counted. */
-export function accountsOf(outcome: Outcome, before: number, after: number): Accounts {
+/** An unacknowledged write may or may not have been applied. */
+export function auditWrites(outcome: Outcome, before: number, after: number): WriteAudit {
   const grown = after - before;
   const { acknowledged, open } = outcome;
   const verdict =
@@ -59,6 +62,6 @@ export function accountsOf(outcome: Outcome, before: number, after: number): Acc
   return { ...outcome, before, after, verdict };
 }
 
-export function isWell(findings: readonly Finding[], { verdict }: Accounts): boolean {
+export function hasPassed(findings: readonly Finding[], { verdict }: WriteAudit): boolean {
   return verdict === "each counted once" && !findings.some(({ grows }) => grows);
 }

@@ -3,7 +3,7 @@ import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { answerAs, type Endpoint, hexNumber } from "../../../node/src/chain/endpoints/rpc.ts";
+import { type Endpoint, hexNumber, parseResult } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { openOutbox } from "../../contracts/outbox.ts";
 import { ChangeError } from "../../lib/failure.ts";
@@ -14,32 +14,39 @@ export type Blocks = {
   setBlockTime(seconds: number | null): Promise<void>;
   mine(blocks: number): Promise<void>;
   /**
-   * Takes back the last blocks and their transactions, as far as the fault model allows: never
+   * Reverts the last blocks and their transactions, as far as the fault model allows: never
    * those that made the members, nor a cold start.
    *
    * @param how `reorg` puts as many empty blocks in their place, `rollback` none
-   * @returns the number of blocks that were taken back
+   * @returns the number of blocks that were reverted
    */
-  takeBack(how: "reorg" | "rollback", blocks: number): Promise<number>;
+  revert(how: "reorg" | "rollback", blocks: number): Promise<number>;
   /** The mandates that the chain shows as begun, in its order. */
   mandates(): Promise<readonly number[]>;
 };
 
 /** Without these events, there is no cluster that could recover. */
-const firmEvents = ["NodeRegistered", "MemberAdmitted", "MemberRemoved", "ColdStarted"] as const;
+const irreversibleEvents = [
+  "NodeRegistered",
+  "MemberAdmitted",
+  "MemberRemoved",
+  "ColdStarted",
+] as const;
 const logsSchema = z.array(
   z.object({ topics: z.array(z.templateLiteral(["0x", z.string()])), blockNumber: hexNumber }),
 );
 
-/** @param contractNow returns the contract's address, once there is one */
-export function blocksOf(rpc: Endpoint, contractNow: () => Promise<string>): Blocks {
-  async function logsOf(names: readonly ((typeof firmEvents)[number] | "MandateStarted")[]) {
+/** @param getContract returns the contract's address, once there is one */
+export function createBlockControls(rpc: Endpoint, getContract: () => Promise<string>): Blocks {
+  async function fetchLogs(
+    names: readonly ((typeof irreversibleEvents)[number] | "MandateStarted")[],
+  ) {
     const selectors = names.map((name) =>
       AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, name)),
     );
-    const address = await contractNow();
+    const address = await getContract();
     const filter = { address, topics: [selectors], fromBlock: "earliest", toBlock: "latest" };
-    return answerAs(logsSchema, await rpc.call("eth_getLogs", [filter]), "eth_getLogs");
+    return parseResult(logsSchema, await rpc.call("eth_getLogs", [filter]), "eth_getLogs");
   }
 
   return {
@@ -52,16 +59,18 @@ export function blocksOf(rpc: Endpoint, contractNow: () => Promise<string>): Blo
     async mine(blocks) {
       for (let count = 0; count < blocks; count += 1) await rpc.call("evm_mine", []);
     },
-    async takeBack(how, blocks) {
-      const firm = (await logsOf(firmEvents)).map(({ blockNumber }) => Number(blockNumber));
-      const depth = Math.min(blocks, (await headOf(rpc)) - Math.max(0, ...firm));
+    async revert(how, blocks) {
+      const irreversible = (await fetchLogs(irreversibleEvents)).map(({ blockNumber }) =>
+        Number(blockNumber),
+      );
+      const depth = Math.min(blocks, (await fetchBlockNumber(rpc)) - Math.max(0, ...irreversible));
       if (depth < 1) return 0;
       if (how === "reorg") await rpc.call("anvil_reorg", [depth, []]);
       else await rpc.call("anvil_rollback", [depth]);
       return depth;
     },
     async mandates() {
-      const logs = await logsOf(["MandateStarted"]);
+      const logs = await fetchLogs(["MandateStarted"]);
       return logs.map(({ topics }) => Number(topics[1] ?? 0));
     },
   };
@@ -92,18 +101,18 @@ export async function handOver(
   const { wallet } = seatAt(leader);
   const call = AbiFunction.fromAbi(membershipAbi, "handOver");
   const data = AbiFunction.encodeData(call, [BigInt(mandate), seatAt(successor).slot]);
-  await asAccount(rpc, wallet, async () => {
+  await impersonate(rpc, wallet, async () => {
     const outbox = await openOutbox(rpc, wallet);
     await outbox.send("hand over", { to: contract, data });
   });
 }
 
-export async function headOf(rpc: Endpoint): Promise<number> {
-  return Number(answerAs(hexNumber, await rpc.call("eth_blockNumber", []), "eth_blockNumber"));
+export async function fetchBlockNumber(rpc: Endpoint): Promise<number> {
+  return Number(parseResult(hexNumber, await rpc.call("eth_blockNumber", []), "eth_blockNumber"));
 }
 
 /** A development chain lets anybody use any account, without its key. */
-async function asAccount(
+async function impersonate(
   rpc: Endpoint,
   account: string,
   act: () => Promise<unknown>,

@@ -1,7 +1,7 @@
 /**
  * The chain's state on disk, and a complete copy of it.
  *
- * anvil truncates its state file and writes it anew. If it is killed meanwhile, it leaves a torn
+ * anvil truncates its state file and rewrites it. If it is killed meanwhile, it leaves a torn
  * file, with which it would never start again.
  */
 import { readFileSync, renameSync, statSync } from "node:fs";
@@ -15,10 +15,10 @@ const copyIntervalMs = 5_000;
  * @returns what was done, for people; `null`: nothing
  */
 export function repairChainState(stateFile: string): string | null {
-  if (!exists(stateFile) || isWhole(stateFile)) return null;
+  if (!exists(stateFile) || isIntact(stateFile)) return null;
   renameSync(stateFile, `${stateFile}.torn`);
-  if (!isWhole(copyOf(stateFile))) return `${stateFile} was torn and there is no copy of it`;
-  renameSync(copyOf(stateFile), stateFile);
+  if (!isIntact(backupPath(stateFile))) return `${stateFile} was torn and there is no copy of it`;
+  renameSync(backupPath(stateFile), stateFile);
   return `${stateFile} was torn; went back to the last copy of it`;
 }
 
@@ -38,7 +38,7 @@ export async function copyChainState(stateFile: string): Promise<void> {
   if (!exists(stateFile)) return;
   const text = readFileSync(stateFile, "utf8");
   if (!isJson(text)) return;
-  const next = `${copyOf(stateFile)}.next`;
+  const next = `${backupPath(stateFile)}.next`;
   const file = await open(next, "w");
   try {
     await file.writeFile(text);
@@ -46,10 +46,10 @@ export async function copyChainState(stateFile: string): Promise<void> {
   } finally {
     await file.close();
   }
-  await rename(next, copyOf(stateFile));
+  await rename(next, backupPath(stateFile));
 }
 
-function copyOf(stateFile: string): string {
+function backupPath(stateFile: string): string {
   return `${stateFile}.copy`;
 }
 
@@ -57,7 +57,7 @@ function exists(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
-function isWhole(path: string): boolean {
+function isIntact(path: string): boolean {
   return exists(path) && isJson(readFileSync(path, "utf8"));
 }
 

@@ -6,9 +6,9 @@
  * Exit codes: 0 when the chain is ready, 1 when it cannot be, 2 when configured wrongly.
  */
 import { z } from "zod";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findContracts } from "../../contracts/contracts.ts";
-import { say } from "../../lib/terminal.ts";
+import { printLine } from "../../lib/terminal.ts";
 import { readContractFile, writeContractFile } from "./contractFile.ts";
 import { setUp } from "./setup.ts";
 
@@ -30,7 +30,8 @@ process.exitCode = await main();
 async function main(): Promise<number> {
   const environment = environmentSchema.safeParse(process.env);
   if (!environment.success) {
-    for (const { path, message } of environment.error.issues) say(`${path.join(".")}: ${message}`);
+    for (const { path, message } of environment.error.issues)
+      printLine(`${path.join(".")}: ${message}`);
     return misconfigured;
   }
   const { RPC_URL: rpcUrl, AGENTS: pairs, CONTRACT_FILE: contractFile } = environment.data;
@@ -44,15 +45,15 @@ async function main(): Promise<number> {
     });
     if (deployment.deployed) await writeContractFile(contractFile, deployment.contract);
     const what = deployment.deployed ? "deployed" : "found";
-    say(`contract ${deployment.contract} ${what} on chain ${deployment.chainId}`);
-    const rpc = rpcEndpoint(rpcUrl, 0, timeoutMs);
+    printLine(`contract ${deployment.contract} ${what} on chain ${deployment.chainId}`);
+    const rpc = createRpcEndpoint(rpcUrl, 0, timeoutMs);
     const { jobBook, deploymentBook, governance } = await findContracts(rpc, deployment.contract);
-    say(`job book ${jobBook}`);
-    say(`deployment book ${deploymentBook}`);
-    say(`governance ${governance}`);
+    printLine(`job book ${jobBook}`);
+    printLine(`deployment book ${deploymentBook}`);
+    printLine(`governance ${governance}`);
     return 0;
   } catch (error) {
-    say(error instanceof Error ? error.message : String(error));
+    printLine(error instanceof Error ? error.message : String(error));
     return 1;
   }
 }

@@ -5,7 +5,7 @@
  * Environment: CHAIN_STATE, the state file's path. Exit codes: 0 done, 2 configured wrongly.
  */
 
-import { complain, say } from "../../lib/terminal.ts";
+import { complain, printLine } from "../../lib/terminal.ts";
 import { copyChainState, repairChainState } from "./chainState.ts";
 
 const misconfigured = 2;
@@ -16,6 +16,6 @@ if (chainState === undefined || chainState === "") {
   process.exitCode = misconfigured;
 } else {
   const repaired = repairChainState(chainState);
-  if (repaired !== null) say(repaired);
+  if (repaired !== null) printLine(repaired);
   await copyChainState(chainState);
 }

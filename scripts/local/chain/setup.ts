@@ -10,7 +10,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as ContractAddress from "ox/ContractAddress";
 import * as Value from "ox/Value";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type AgentAddress, type Candidate, readCandidates } from "../../contracts/candidates.ts";
 import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { factory, findMissingContracts } from "../../contracts/factory.ts";
@@ -70,7 +70,7 @@ const funds = Value.fromEther("100");
 const fundsMin = Value.fromEther("1");
 /** More than the creation of any of them takes. */
 const creationGas = 16_000_000n;
-/** Gas of a transfer to a wallet that is no contract. */
+/** Gas of a transfer to a wallet that is not a contract. */
 const transferGas = 21_000n;
 /** More than a cluster of today needs, so that members can be added later. */
 const membersMax = 64;
@@ -90,7 +90,7 @@ const ownerFunctions = {
  */
 export async function setUp(request: SetUpRequest): Promise<Deployment> {
   const { rpcUrl, agents, contract, timeoutMs } = request;
-  const rpc = rpcEndpoint(rpcUrl, 0, callTimeoutMs);
+  const rpc = createRpcEndpoint(rpcUrl, 0, callTimeoutMs);
   const [candidates, chainId] = await Promise.all([
     readCandidates(agents, timeoutMs),
     fetchQuantity(rpc, "eth_chainId", []),
@@ -102,7 +102,7 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
   const address = found ?? (await deploy(outbox, first, candidates.length));
   if (found === null) await configure(outbox, address, first);
   const reader = found === null ? null : membershipReader(rpc, found);
-  const nodes = await Promise.all(candidates.map((candidate) => look(reader, candidate)));
+  const nodes = await Promise.all(candidates.map((candidate) => readNode(reader, candidate)));
   await grantTokens(rpc, outbox, address, nodes, reader);
   for (const node of nodes) await fund(rpc, outbox, node);
   for (const { kind, data } of await findMissingJobContracts(rpc, address)) {
@@ -126,7 +126,7 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
   };
 }
 
-async function look(
+async function readNode(
   reader: MembershipReader | null,
   { name, wallet }: Candidate,
 ): Promise<SetUpNode> {
@@ -140,12 +140,12 @@ async function look(
 function requireOneApp(candidates: readonly Candidate[]): Candidate {
   const [first, ...others] = candidates;
   if (first === undefined) throw new SetUpError("a cluster has at least one member");
-  const stranger = others.find(
+  const mismatch = others.find(
     ({ appId, kmsRoot }) => appId !== first.appId || kmsRoot !== first.kmsRoot,
   );
-  if (stranger === undefined) return first;
+  if (mismatch === undefined) return first;
   throw new SetUpError(
-    `${stranger.name} belongs to another app or KMS than ${first.name}: one contract admits one app`,
+    `${mismatch.name} belongs to another app or KMS than ${first.name}: one contract admits one app`,
   );
 }
 

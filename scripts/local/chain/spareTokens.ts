@@ -2,7 +2,7 @@
  * Chooses the unused tokens that new nodes get. A member is known by the name of its token, which cannot be changed.
  * So a node gets a token with another name only if the operator cannot mint one.
  */
-import { tokenNameFinder } from "../../../node/src/chain/contract/tokenNames.ts";
+import { createTokenNameFinder } from "../../../node/src/chain/contract/tokenNames.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { fetchQuantity } from "../../contracts/outbox.ts";
@@ -49,7 +49,7 @@ async function readNames(
   tokenIds: readonly bigint[],
 ): Promise<ReadonlyMap<bigint, string>> {
   const names = new Map<bigint, string>();
-  const find = tokenNameFinder(rpc, contract, searchLimits);
+  const find = createTokenNameFinder(rpc, contract, searchLimits);
   await find({
     tokenIds,
     newestBlock: await fetchQuantity(rpc, "eth_blockNumber", []),

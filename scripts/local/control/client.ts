@@ -3,13 +3,18 @@ import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { ChangeError } from "../../lib/failure.ts";
 import { controlSocket, type Layout } from "../../target/layout.ts";
-import { recordOfRunning } from "../../target/runningCluster.ts";
-import { type ChangeAnswer, type ChangeRequest, type Note, readAnswer } from "./words.ts";
+import { requireRunningRecord } from "../../target/runningCluster.ts";
+import {
+  type ChangeRequest,
+  type ChangeResponse,
+  type NodeFaultLabel,
+  parseResponse,
+} from "./words.ts";
 
 /**
  * Resolves once the change is done.
  *
- * @param tell told each step
+ * @param onProgress called for each step
  * @returns the number of the node that has joined or left; `null` after a fault
  * @throws ChangeError if it is refused, fails, or nothing runs on the data directory
  * @throws StartError if the data directory's record is damaged
@@ -17,37 +22,40 @@ import { type ChangeAnswer, type ChangeRequest, type Note, readAnswer } from "./
 export async function requestChange(
   layout: Layout,
   request: ChangeRequest,
-  tell: (line: string) => void,
+  onProgress: (line: string) => void,
 ): Promise<number | null> {
   let changed: number | null = null;
-  for await (const answer of answersTo(request, layout)) {
-    if (answer.kind === "progress") tell(answer.text);
-    if (answer.kind === "changed") changed = answer.number;
+  for await (const response of sendRequest(request, layout)) {
+    if (response.kind === "progress") onProgress(response.text);
+    if (response.kind === "changed") changed = response.number;
   }
   return changed;
 }
 
 /** The faults on single nodes that the starter knows of. @throws ChangeError */
-export async function requestNotes(layout: Layout): Promise<readonly Note[]> {
-  const notes: Note[] = [];
-  for await (const answer of answersTo({ kind: "notes" }, layout)) {
-    if (answer.kind !== "note") continue;
-    const { number, text, hampers } = answer;
+export async function requestNotes(layout: Layout): Promise<readonly NodeFaultLabel[]> {
+  const notes: NodeFaultLabel[] = [];
+  for await (const response of sendRequest({ kind: "notes" }, layout)) {
+    if (response.kind !== "note") continue;
+    const { number, text, hampers } = response;
     notes.push({ number, text, hampers });
   }
   return notes;
 }
 
 /** Progress until the request is done. @throws ChangeError */
-async function* answersTo(request: ChangeRequest, layout: Layout): AsyncGenerator<ChangeAnswer> {
-  const { socketDir } = recordOfRunning(layout);
+async function* sendRequest(
+  request: ChangeRequest,
+  layout: Layout,
+): AsyncGenerator<ChangeResponse> {
+  const { socketDir } = requireRunningRecord(layout);
   const socket = await connectTo(controlSocket(socketDir), layout);
   try {
     socket.write(`${JSON.stringify(request)}\n`);
-    for await (const answer of answersOn(socket)) {
-      if (answer.kind === "done") return;
-      if (answer.kind === "failed") throw new ChangeError(answer.reason);
-      yield answer;
+    for await (const response of readResponses(socket)) {
+      if (response.kind === "done") return;
+      if (response.kind === "failed") throw new ChangeError(response.reason);
+      yield response;
     }
     throw new ChangeError("the starter ended before it answered");
   } finally {
@@ -55,12 +63,12 @@ async function* answersTo(request: ChangeRequest, layout: Layout): AsyncGenerato
   }
 }
 
-/** A broken connection ends the answers, as an orderly end does. */
-async function* answersOn(socket: Socket): AsyncGenerator<ChangeAnswer> {
+/** A broken connection ends the responses, as an orderly end does. */
+async function* readResponses(socket: Socket): AsyncGenerator<ChangeResponse> {
   try {
     for await (const line of createInterface({ input: socket })) {
-      const answer = readAnswer(line);
-      if (answer !== null) yield answer;
+      const response = parseResponse(line);
+      if (response !== null) yield response;
     }
   } catch (error) {
     if (socket.errored === null) throw error;
@@ -71,7 +79,7 @@ function connectTo(path: string, layout: Layout): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect(path);
     socket.once("connect", () => resolve(socket));
-    // Later errors simply end the answers.
+    // Later errors simply end the responses.
     socket.on("error", (error) => {
       const reason = `the cluster on ${layout.dataDir} takes no requests now (${error.message})`;
       reject(

@@ -1,14 +1,14 @@
 /** Faults that only the parent of the processes can cause or end. Each is one step. */
 
 import { ChangeError } from "../../lib/failure.ts";
-import { stopped } from "../../lib/stopped.ts";
+import { waitUntilStopped } from "../../lib/stopped.ts";
 import type { Supervisor } from "../../lib/supervisor.ts";
 import { nodeName } from "../../target/addresses.ts";
 import type { Cluster, Faults } from "../clusterType.ts";
-import type { Levers } from "./injectors.ts";
-import type { FaultRequest, Mark, Note } from "./words.ts";
+import type { FaultInjection } from "./injectors.ts";
+import type { FaultLabel, FaultRequest, NodeFaultLabel } from "./words.ts";
 
-type Struck = Pick<
+type ClusterControls = Pick<
   Cluster,
   | "nodes"
   | "positions"
@@ -19,31 +19,34 @@ type Struck = Pick<
   | "signalAgents"
   | "startAgents"
 >;
-type Means = {
-  readonly levers: Levers | null;
+type FaultDependencies = {
+  readonly levers: FaultInjection | null;
   readonly supervisor: Pick<Supervisor, "start" | "signal" | "ended" | "isRunning">;
   readonly report: (line: string) => void;
 };
 
-export function createFaults(cluster: Struck, { levers, supervisor, report }: Means): Faults {
-  const clones = clonesOf(levers, supervisor);
+export function createFaults(
+  cluster: ClusterControls,
+  { levers, supervisor, report }: FaultDependencies,
+): Faults {
+  const clones = createClones(levers, supervisor);
   return {
-    async carryOut(request) {
-      const done = await carryOut(request);
+    async execute(request) {
+      const done = await execute(request);
       report(`fault      ${done}`);
       return done;
     },
     notes: () => cluster.positions().flatMap((position) => notesOn(position + 1)),
   };
 
-  function carryOut(request: FaultRequest): Promise<string> {
-    if (request.kind === "node-fault") return strikeNode(request.act, request.number);
-    if (request.kind === "part-fault") return strikePart(request.act);
+  function execute(request: FaultRequest): Promise<string> {
+    if (request.kind === "node-fault") return applyNodeFault(request.act, request.number);
+    if (request.kind === "part-fault") return applyClusterFault(request.act);
     for (const number of request.numbers) nodeAt(number);
-    return requireLevers(levers).pull(request);
+    return requireFaultInjection(levers).pull(request);
   }
 
-  async function strikeNode(act: NodeAct, number: number): Promise<string> {
+  async function applyNodeFault(act: NodeAct, number: number): Promise<string> {
     // The clone's node may have left meanwhile.
     if (act === "end-clone") return clones.end(number);
     const name = nodeName(number);
@@ -56,9 +59,9 @@ export function createFaults(cluster: Struck, { levers, supervisor, report }: Me
     }
     const pid = node.pid();
     if (pid === null) return `${name} does not run`;
-    const [signal, done] = signalOf[act];
+    const [signal, done] = signalsByAction[act];
     await cluster.kill(number - 1, signal);
-    if (act === "pause") await stopped(pid);
+    if (act === "pause") await waitUntilStopped(pid);
     return `${name} ${done}`;
   }
 
@@ -70,7 +73,7 @@ export function createFaults(cluster: Struck, { levers, supervisor, report }: Me
     throw new ChangeError(`${nodeName(number)} is unknown; expected one of ${names}`);
   }
 
-  async function strikePart(act: PartAct): Promise<string> {
+  async function applyClusterFault(act: PartAct): Promise<string> {
     switch (act) {
       case "stop-chain":
         await cluster.stopChain();
@@ -85,25 +88,28 @@ export function createFaults(cluster: Struck, { levers, supervisor, report }: Me
         await cluster.startAgents();
         return "guest agents started";
       case "let-go":
-        // Without levers, there is nothing to undo.
+        // Without fault injection, there is nothing to undo.
         await levers?.releaseLevers();
         return "links, RPC endpoints and clocks are as they should be";
     }
   }
 
-  function notesOn(number: number): readonly Note[] {
+  function notesOn(number: number): readonly NodeFaultLabel[] {
     const marks = [...clones.marksOn(number), ...(levers?.marksOn(number) ?? [])];
     return marks.map((mark) => ({ number, ...mark }));
   }
 }
 
 /** Second processes of nodes. The supervisor ends them like the first ones. */
-function clonesOf(levers: Means["levers"], supervisor: Means["supervisor"]) {
+function createClones(
+  levers: FaultDependencies["levers"],
+  supervisor: FaultDependencies["supervisor"],
+) {
   return {
     async start(number: number): Promise<string> {
       const name = cloneName(number);
       if (supervisor.isRunning(name)) throw new ChangeError(`${name} runs already`);
-      const command = requireLevers(levers).clone(number);
+      const command = requireFaultInjection(levers).clone(number);
       await supervisor.start({ name, command, restartCode: null });
       return `${name} started beside ${nodeName(number)}`;
     },
@@ -114,12 +120,12 @@ function clonesOf(levers: Means["levers"], supervisor: Means["supervisor"]) {
       await supervisor.ended(name);
       return `${name} ended`;
     },
-    marksOn: (number: number): readonly Mark[] =>
+    marksOn: (number: number): readonly FaultLabel[] =>
       supervisor.isRunning(cloneName(number)) ? [clonedMark] : [],
   };
 }
 
-export const clonedMark: Mark = { text: "a clone beside it", hampers: true };
+export const clonedMark: FaultLabel = { text: "a clone beside it", hampers: true };
 
 export function cloneName(number: number): string {
   return `${nodeName(number)}-clone`;
@@ -128,16 +134,16 @@ export function cloneName(number: number): string {
 type NodeAct = Extract<FaultRequest, { readonly kind: "node-fault" }>["act"];
 type PartAct = Extract<FaultRequest, { readonly kind: "part-fault" }>["act"];
 
-const signalOf = {
+const signalsByAction = {
   kill: ["SIGKILL", "killed"],
   pause: ["SIGSTOP", "paused"],
   resume: ["SIGCONT", "resumed"],
 } as const;
 
-function requireLevers(levers: Levers | null): Levers {
+function requireFaultInjection(levers: FaultInjection | null): FaultInjection {
   if (levers !== null) return levers;
   throw new ChangeError(
-    "this cluster was started without the means for that fault; stop the cluster and start it by " +
+    "this cluster was started without fault injection; stop the cluster and start it by " +
       "`npx dstack-cluster start --faults`: its data stay",
   );
 }

@@ -1,14 +1,14 @@
 /** The means by which faults are injected into a local cluster. */
 import type { Command } from "../../lib/child.ts";
-import type { LeverRequest, Mark } from "./words.ts";
+import type { EnvironmentFaultRequest, FaultLabel } from "./words.ts";
 
 /** The levers that a start with `--faults` has put into the nodes' path, and into their processes. */
-export type Levers = {
+export type FaultInjection = {
   /** @returns what was done, for people */
-  pull(request: LeverRequest): Promise<string>;
+  pull(request: EnvironmentFaultRequest): Promise<string>;
   /** Undoes all of these faults. */
   releaseLevers(): Promise<void>;
-  marksOn(number: number): readonly Mark[];
+  marksOn(number: number): readonly FaultLabel[];
   /**
    * Starts a second process of a node, from a copy of its disk that was made before.
    *

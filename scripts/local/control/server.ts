@@ -7,10 +7,10 @@ import { createServer, type Socket } from "node:net";
 import { reasonOf } from "../../lib/failure.ts";
 import type { Faults } from "../clusterType.ts";
 import type { ChangeOptions, Changes } from "../members/changes.ts";
-import { type ChangeAnswer, type ChangeRequest, readRequest } from "./words.ts";
+import { type ChangeRequest, type ChangeResponse, parseRequest } from "./words.ts";
 
-/** The parts that carry out the requests. */
-export type Servants = { readonly changes: Changes; readonly faults: Faults };
+/** The handlers that execute the requests. */
+export type RequestHandlers = { readonly changes: Changes; readonly faults: Faults };
 
 export type Control = {
   /** Takes no more requests. Every waiting client has been told how its change ended. */
@@ -25,11 +25,11 @@ const requestTimeoutMs = 5_000;
  *
  * @throws Error if it cannot
  */
-export async function openControl(path: string, servants: Servants): Promise<Control> {
+export async function openControl(path: string, handlers: RequestHandlers): Promise<Control> {
   await rm(path, { force: true });
   const connections = new Map<Socket, Promise<void>>();
   const server = createServer((socket) => {
-    const served = serve(socket, servants).finally(() => connections.delete(socket));
+    const served = serve(socket, handlers).finally(() => connections.delete(socket));
     connections.set(socket, served);
   });
   await new Promise<void>((resolve, reject) => {
@@ -45,36 +45,36 @@ export async function openControl(path: string, servants: Servants): Promise<Con
   };
 }
 
-async function serve(socket: Socket, servants: Servants): Promise<void> {
-  // A client that hangs up misses the answer. Its change goes on, and the next client may ask.
+async function serve(socket: Socket, handlers: RequestHandlers): Promise<void> {
+  // A client that hangs up misses the response. Its change goes on, and the next client may ask.
   const hungUp = new AbortController();
   socket.on("error", () => undefined);
   socket.once("close", () => hungUp.abort());
-  const answer = (word: ChangeAnswer) => {
-    if (socket.writable) socket.write(`${JSON.stringify(word)}\n`);
+  const respond = (response: ChangeResponse) => {
+    if (socket.writable) socket.write(`${JSON.stringify(response)}\n`);
   };
-  const line = await firstLine(socket);
-  if (line !== null) answer(await carryOut(line, servants, answer, hungUp.signal));
+  const line = await readFirstLine(socket);
+  if (line !== null) respond(await handleRequest(line, handlers, respond, hungUp.signal));
   socket.end();
 }
 
-async function carryOut(
+async function handleRequest(
   line: string,
-  servants: Servants,
-  answer: (word: ChangeAnswer) => void,
+  handlers: RequestHandlers,
+  respond: (response: ChangeResponse) => void,
   abandoned: AbortSignal,
-): Promise<ChangeAnswer> {
-  const request = readRequest(line);
+): Promise<ChangeResponse> {
+  const request = parseRequest(line);
   if (typeof request === "string") return { kind: "failed", reason: request };
   try {
-    const tell = (text: string) => answer({ kind: "progress", text });
+    const onProgress = (text: string) => respond({ kind: "progress", text });
     if (request.kind === "join" || request.kind === "leave") {
-      const number = await change(servants.changes, request, { tell, abandoned });
-      answer({ kind: "changed", number });
+      const number = await change(handlers.changes, request, { onProgress, abandoned });
+      respond({ kind: "changed", number });
     } else if (request.kind === "notes") {
-      for (const note of servants.faults.notes()) answer({ kind: "note", ...note });
+      for (const note of handlers.faults.notes()) respond({ kind: "note", ...note });
     } else {
-      tell(await servants.faults.carryOut(request));
+      onProgress(await handlers.faults.execute(request));
     }
     return { kind: "done" };
   } catch (error) {
@@ -94,7 +94,7 @@ async function change(
 }
 
 /** @returns `null` if no line came in time, or it was too long */
-function firstLine(socket: Socket): Promise<string | null> {
+function readFirstLine(socket: Socket): Promise<string | null> {
   return new Promise((resolve) => {
     let text = "";
     const done = (line: string | null) => {

@@ -33,11 +33,10 @@ export const rpcBehaviours = [
   "lies-roster",
 ] as const;
 
-/** Faults that need a start with `--faults`, which puts the means into the nodes' path. */
-const leverSchemas = [
+/** Faults of a node's network, RPC endpoint or clock. They need a cluster that was started with `--faults`. */
+const environmentFaultSchemas = [
   /**
-   * Nothing passes between these nodes and the others, or only some others. If `oneWay`, these still hear them. Earlier
-   * cuts are mended, unless they are to `stay`.
+   * Nothing passes between these nodes and the others, or only some others. If `oneWay`, these still hear them. Earlier partitions are healed, unless `stay` is set.
    */
   z.strictObject({
     kind: z.literal("partition"),
@@ -46,7 +45,7 @@ const leverSchemas = [
     oneWay: z.boolean(),
     stay: z.boolean().optional(),
   }),
-  /** Every piece between these nodes and the others is delayed by `delayMs`, and by up to `jitterMs` more. */
+  /** Every chunk between these nodes and the others is delayed by `delayMs`, and by up to `jitterMs` more. */
   z.strictObject({
     kind: z.literal("slow"),
     numbers,
@@ -88,7 +87,7 @@ const faultSchemas = [
     kind: z.literal("part-fault"),
     act: z.enum(["stop-chain", "start-chain", "stop-agents", "start-agents", "let-go"]),
   }),
-  ...leverSchemas,
+  ...environmentFaultSchemas,
 ] as const;
 const faultSchema = z.discriminatedUnion("kind", faultSchemas);
 
@@ -105,7 +104,7 @@ export const requestSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("notes") }),
 ]);
 
-export const answerSchema = z.discriminatedUnion("kind", [
+export const responseSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("progress"), text: z.string() }),
   z.object({
     kind: z.literal("note"),
@@ -120,23 +119,23 @@ export const answerSchema = z.discriminatedUnion("kind", [
 ]);
 
 export type RpcBehaviour = (typeof rpcBehaviours)[number];
-export type LeverRequest = z.infer<(typeof leverSchemas)[number]>;
+export type EnvironmentFaultRequest = z.infer<(typeof environmentFaultSchemas)[number]>;
 export type FaultRequest = z.infer<typeof faultSchema>;
 /** A fault on a node, for people. */
-export type Mark = {
+export type FaultLabel = {
   readonly text: string;
   /** Whether the node may fail to serve as long as the fault lasts. */
   readonly hampers: boolean;
 };
 
-export type Note = Mark & { readonly number: number };
+export type NodeFaultLabel = FaultLabel & { readonly number: number };
 export type ChangeRequest = z.infer<typeof requestSchema>;
-export type ChangeAnswer = z.infer<typeof answerSchema>;
+export type ChangeResponse = z.infer<typeof responseSchema>;
 
 export const timeoutSecondsMax = timeoutMsMax / 1_000;
 
 /** @returns the request, or what is wrong with the line */
-export function readRequest(line: string): ChangeRequest | string {
+export function parseRequest(line: string): ChangeRequest | string {
   const read = readJson(line, requestSchema);
   if (read.ok) return read.value;
   return (
@@ -145,10 +144,10 @@ export function readRequest(line: string): ChangeRequest | string {
   );
 }
 
-/** @returns `null` if the line is no answer */
-export function readAnswer(line: string): ChangeAnswer | null {
-  const read = readJson(line, answerSchema);
+/** @returns `null` if the line is not a response */
+export function parseResponse(line: string): ChangeResponse | null {
+  const read = readJson(line, responseSchema);
   return read.ok ? read.value : null;
 }
 
-export const cutOffMark: Mark = { text: "cut off", hampers: true };
+export const cutOffMark: FaultLabel = { text: "cut off", hampers: true };

@@ -3,12 +3,12 @@
 import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
 
-export type Change = {
+export type MemberChange = {
   readonly context: Context;
   /** The number of the node that joins or leaves. */
   readonly number: number;
   /** Reports progress to people. */
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
   /** Aborted when the cluster stops. */
   readonly signal: AbortSignal;
 };
@@ -20,19 +20,22 @@ export type WaitLimits = {
   readonly abandoned: AbortSignal;
 };
 
-/** Interval between questions to nodes and the contract. */
-export const askAgainMs = 200;
+/** Interval at which nodes and the contract are polled. */
+export const pollIntervalMs = 200;
 
 /** Reports lines about one node, and leaves out a repeated one. */
-export function linesAbout(number: number, say: (line: string) => void): (text: string) => void {
+export function createNodeLogger(
+  number: number,
+  log: (line: string) => void,
+): (text: string) => void {
   let last = "";
   return (text) => {
-    if (text !== last) say(`${nodeName(number).padEnd(10)} ${text}`);
+    if (text !== last) log(`${nodeName(number).padEnd(10)} ${text}`);
     last = text;
   };
 }
 
 /** The process that serves the guest agent of a node that joined later. */
-export function agentServiceOf(number: number): string {
+export function agentServiceName(number: number): string {
   return `agent${number}`;
 }

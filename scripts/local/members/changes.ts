@@ -3,12 +3,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { ChangeError, reasonOf } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
-import { blocksMs } from "../nodes.ts";
-import { linesAbout, type WaitLimits } from "./change.ts";
+import { blockDelayMs } from "../nodes.ts";
+import { createNodeLogger, type WaitLimits } from "./change.ts";
 import { createDepartures, type Departure, type Departures } from "./departures.ts";
 import { join } from "./join.ts";
-import { operatorOf } from "./operator.ts";
-import { enrolNode, requireNode } from "./roll.ts";
+import { createOperator } from "./operator.ts";
+import { addRecordedNode, requireNode } from "./roll.ts";
 import { requireToken } from "./token.ts";
 
 export type ChangeOptions = {
@@ -16,8 +16,8 @@ export type ChangeOptions = {
   readonly timeoutMs?: number | null | undefined;
   /** Aborted when the client no longer waits. This has the same effect as the time-out. */
   readonly abandoned?: AbortSignal | undefined;
-  /** Told each step, for people. */
-  readonly tell?: ((line: string) => void) | undefined;
+  /** Called with a readable line for each step. */
+  readonly onProgress?: ((line: string) => void) | undefined;
 };
 
 export type LeaveOptions = ChangeOptions & {
@@ -39,40 +39,42 @@ export type Changes = {
 const defaultTimeoutMs = 60_000;
 
 export function createChanges(context: Context): Changes {
-  const ending = new AbortController();
-  const { signal } = ending;
+  const stopping = new AbortController();
+  const { signal } = stopping;
   const departures = createDepartures(context, signal);
-  const alone = oneAtATime(signal);
+  const exclusively = oneAtATime(signal);
   return {
     join: (options) =>
-      alone("a node joins", (rename) => joinNode(context, options, signal, rename)),
+      exclusively("a node joins", (rename) => joinNode(context, options, signal, rename)),
     leave: (number, options) =>
-      alone(`${nodeName(number)} leaves`, () => leaveNode(context, departures, number, options)),
+      exclusively(`${nodeName(number)} leaves`, () =>
+        leaveNode(context, departures, number, options),
+      ),
     resume() {
       for (const { number, wallet, leaving } of context.record().nodes) {
-        if (leaving && wallet !== null) departures.of(number, wallet);
+        if (leaving && wallet !== null) departures.getOrStart(number, wallet);
       }
     },
-    close: () => ending.abort(new ChangeError("the cluster is stopping")),
+    close: () => stopping.abort(new ChangeError("the cluster is stopping")),
   };
 }
 
 /** @param rename describes the change better, once more is known */
-type Act<Result> = (rename: (what: string) => void) => Promise<Result>;
+type ChangeAction<Result> = (rename: (description: string) => void) => Promise<Result>;
 
 function oneAtATime(signal: AbortSignal) {
   let current: string | null = null;
-  const ended = endOf(signal);
-  const rename = (what: string) => {
-    current = what;
+  const ended = rejectOnAbort(signal);
+  const rename = (description: string) => {
+    current = description;
   };
-  return async <Result>(what: string, act: Act<Result>): Promise<Result> => {
+  return async <Result>(description: string, action: ChangeAction<Result>): Promise<Result> => {
     if (current !== null) {
       throw new ChangeError(`one change at a time: ${current} now; try again once that is over`);
     }
-    current = what;
+    current = description;
     try {
-      return await Promise.race([act(rename), ended]);
+      return await Promise.race([action(rename), ended]);
     } catch (error) {
       if (signal.aborted) throw signal.reason;
       throw error instanceof ChangeError
@@ -85,7 +87,7 @@ function oneAtATime(signal: AbortSignal) {
 }
 
 /** Rejects when the signal is aborted, so that waiting clients do not hold up the cluster's end. */
-function endOf(signal: AbortSignal): Promise<never> {
+function rejectOnAbort(signal: AbortSignal): Promise<never> {
   const { promise, reject } = Promise.withResolvers<never>();
   promise.catch(() => undefined);
   signal.addEventListener("abort", () => reject(signal.reason));
@@ -96,16 +98,16 @@ async function joinNode(
   context: Context,
   options: ChangeOptions,
   signal: AbortSignal,
-  rename: (what: string) => void,
+  rename: (description: string) => void,
 ): Promise<number> {
   await requireToken(context);
-  const number = await enrolNode(context);
+  const number = await addRecordedNode(context);
   rename(`${nodeName(number)} joins`);
-  const say = linesAbout(number, (line) => {
+  const log = createNodeLogger(number, (line) => {
     context.report(line);
-    options.tell?.(line);
+    options.onProgress?.(line);
   });
-  await join({ context, number, say, signal }, waitLimitsOf(context, options));
+  await join({ context, number, log, signal }, toWaitLimits(context, options));
   return number;
 }
 
@@ -117,15 +119,15 @@ async function leaveNode(
 ): Promise<void> {
   const { wallet } = requireNode(context, number);
   if (wallet === null) throw new ChangeError(`${nodeName(number)} has no wallet yet: it joins`);
-  if (!departures.isUnderWay(number)) {
+  if (!departures.isInProgress(number)) {
     await requireLeavable(context, number, wallet, options.forget ?? false);
   }
-  const departure = departures.of(number, wallet);
-  const tell = options.tell ?? (() => undefined);
-  if (departure.lastText() !== "") linesAbout(number, tell)(departure.lastText());
-  const unfollow = departure.follow(tell);
+  const departure = departures.getOrStart(number, wallet);
+  const onProgress = options.onProgress ?? (() => undefined);
+  if (departure.lastText() !== "") createNodeLogger(number, onProgress)(departure.lastText());
+  const unfollow = departure.follow(onProgress);
   try {
-    await waitFor(departure, waitLimitsOf(context, options), nodeName(number));
+    await waitFor(departure, toWaitLimits(context, options), nodeName(number));
   } finally {
     unfollow();
   }
@@ -133,17 +135,17 @@ async function leaveNode(
 
 async function waitFor(departure: Departure, limits: WaitLimits, name: string): Promise<void> {
   const { timeoutMs, abandoned } = limits;
-  const over = new AbortController();
-  const signal = AbortSignal.any([over.signal, abandoned]);
-  const late = delay(timeoutMs, "late", { signal }).catch(() => "late");
+  const finished = new AbortController();
+  const signal = AbortSignal.any([finished.signal, abandoned]);
+  const timeout = delay(timeoutMs, "late", { signal }).catch(() => "late");
   try {
-    if ((await Promise.race([departure.done, late])) !== "late") return;
+    if ((await Promise.race([departure.done, timeout])) !== "late") return;
     throw new ChangeError(
       `${name} has not left after ${timeoutMs / 1_000} s (${departure.lastText()}); the request ` +
         "stands on the chain: once it is removed, its process is ended too",
     );
   } finally {
-    over.abort();
+    finished.abort();
   }
 }
 
@@ -153,7 +155,7 @@ async function requireLeavable(
   wallet: string,
   forget: boolean,
 ): Promise<void> {
-  const operator = operatorOf(context);
+  const operator = createOperator(context);
   const { members, pending } = await operator.membership();
   const name = nodeName(number);
   if (members.some((seat) => seat.wallet === wallet)) {
@@ -169,11 +171,11 @@ async function requireLeavable(
   const { standing } = await operator.node(wallet);
   throw new ChangeError(
     `${name} is not a member (the contract says: ${standing}); --forget ends its process and ` +
-      "strikes it off the record",
+      "removes it from the record",
   );
 }
 
-function waitLimitsOf(context: Context, options: ChangeOptions): WaitLimits {
+function toWaitLimits(context: Context, options: ChangeOptions): WaitLimits {
   const { timeoutMs, abandoned = new AbortController().signal } = options;
-  return { timeoutMs: timeoutMs ?? defaultTimeoutMs + blocksMs(context), abandoned };
+  return { timeoutMs: timeoutMs ?? defaultTimeoutMs + blockDelayMs(context), abandoned };
 }

@@ -10,10 +10,10 @@ import { reasonOf } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
 import { endWorkloads } from "../workloads.ts";
-import { agentServiceOf, askAgainMs, type Change } from "./change.ts";
-import { type Operator, operatorOf } from "./operator.ts";
-import { noteNode, requireNode, strikeNode } from "./roll.ts";
-import { isBorneOutAt, isLive, statusAt } from "./status.ts";
+import { agentServiceName, type MemberChange, pollIntervalMs } from "./change.ts";
+import { createOperator, type Operator } from "./operator.ts";
+import { removeRecordedNode, requireNode, updateRecordedNode } from "./roll.ts";
+import { fetchStatus, hasCommittedInMandate, isLive } from "./status.ts";
 
 const graceMs = 3_500;
 
@@ -23,25 +23,25 @@ const graceMs = 3_500;
  * @param wallet the node's, lower case
  * @throws Error saying why the operator cannot ask for its removal; then the node stays
  */
-export async function depart(change: Change, wallet: string): Promise<void> {
-  const { context, number, say } = change;
-  const operator = operatorOf(context);
+export async function depart(change: MemberChange, wallet: string): Promise<void> {
+  const { context, number, log } = change;
+  const operator = createOperator(context);
   const { leaving: isResumed } = requireNode(context, number);
-  await noteNode(context, number, { leaving: true });
-  const place = await ask(operator, wallet).catch(async (error: unknown) => {
-    await noteNode(context, number, { leaving: false });
+  await updateRecordedNode(context, number, { leaving: true });
+  const state = await requestRemoval(operator, wallet).catch(async (error: unknown) => {
+    await updateRecordedNode(context, number, { leaving: false });
     throw error;
   });
-  say(requests[place]);
-  // Ignores its exit code, which may ask for a restart: a restarted node would register anew.
-  context.supervisor.expectEnd(nodeName(number));
-  // If a start resumes this departure, the node may have registered anew, and have counted before.
-  const counted = isResumed || place !== "pending";
-  const left = await untilGone(change, operator, { wallet, counted, removedBy: null });
+  log(messagesByState[state]);
+  // Ignores its exit code, which may ask for a restart: a restarted node would register again.
+  context.supervisor.expectExit(nodeName(number));
+  // If a start resumes this departure, the node may have registered again, and have counted before.
+  const counted = isResumed || state !== "pending";
+  const left = await waitUntilRemoved(change, operator, { wallet, counted, removedBy: null });
   await finish(change, operator, wallet, left);
 }
 
-type Leaver = {
+type LeavingNode = {
   readonly wallet: string;
   /** Whether a roster may have counted the node. A pending node that is dropped was in none. */
   readonly counted: boolean;
@@ -49,57 +49,64 @@ type Leaver = {
   readonly removedBy: number | null;
 };
 
-async function untilGone(
-  { context, say, signal }: Change,
+async function waitUntilRemoved(
+  { context, log, signal }: MemberChange,
   operator: Operator,
-  first: Leaver,
+  first: LeavingNode,
 ): Promise<Membership> {
-  let leaver = first;
+  let leavingNode = first;
   const { wallet } = first;
   for (;;) {
     const membership = await operator.membership().catch(() => null);
-    if (membership === null) say("departing: waits for the chain to answer");
+    if (membership === null) log("departing: waits for the chain to answer");
     else {
-      // This is refused only if something has changed since. The next look shows that.
-      await askIn(membership, operator, wallet).catch(() => undefined);
-      leaver = seenIn(membership, leaver);
-      const waitsFor = await obstacle(context, membership, leaver);
+      // This is refused only if something has changed since. The next poll shows that.
+      await requestRemovalIn(membership, operator, wallet).catch(() => undefined);
+      leavingNode = updateLeavingNode(membership, leavingNode);
+      const waitsFor = await findObstacle(context, membership, leavingNode);
       if (waitsFor === null) {
-        say(leaver.counted ? `removed in mandate ${leaver.removedBy}` : "dropped, never a member");
+        log(
+          leavingNode.counted
+            ? `removed in mandate ${leavingNode.removedBy}`
+            : "dropped, never a member",
+        );
         return membership;
       }
-      say(`departing: ${waitsFor}`);
+      log(`departing: ${waitsFor}`);
     }
-    await delay(askAgainMs, undefined, { signal });
+    await delay(pollIntervalMs, undefined, { signal });
   }
 }
 
-function seenIn({ members, mandate }: Membership, leaver: Leaver): Leaver {
-  const isMember = members.some((seat) => seat.wallet === leaver.wallet);
+function updateLeavingNode(
+  { members, mandate }: Membership,
+  leavingNode: LeavingNode,
+): LeavingNode {
+  const isMember = members.some((seat) => seat.wallet === leavingNode.wallet);
   return isMember
-    ? { ...leaver, counted: true, removedBy: null }
-    : { ...leaver, removedBy: leaver.removedBy ?? mandate };
+    ? { ...leavingNode, counted: true, removedBy: null }
+    : { ...leavingNode, removedBy: leavingNode.removedBy ?? mandate };
 }
 
-/** The node's place in the contract before its removal is requested. */
-type Place = "member" | "pending" | "absent";
+/** The node's state in the contract before its removal is requested. */
+type MembershipState = "member" | "pending" | "absent";
 
-const requests: Readonly<Record<Place, string>> = {
+const messagesByState: Readonly<Record<MembershipState, string>> = {
   member: "departing: asked for on the chain",
   pending: "departing: it was not a member yet",
   absent: "not a member: the chain is asked for nothing",
 };
 
-async function ask(operator: Operator, wallet: string): Promise<Place> {
-  return askIn(await operator.membership(), operator, wallet);
+async function requestRemoval(operator: Operator, wallet: string): Promise<MembershipState> {
+  return requestRemovalIn(await operator.membership(), operator, wallet);
 }
 
-/** Also works for a node that was removed before it started again, and so registered anew. */
-async function askIn(
+/** Also works for a node that was removed before it started again, and so registered again. */
+async function requestRemovalIn(
   { members, pending }: Membership,
   operator: Operator,
   wallet: string,
-): Promise<Place> {
+): Promise<MembershipState> {
   const member = members.find((seat) => seat.wallet === wallet);
   const seat = member ?? pending.find((other) => other.wallet === wallet);
   if (seat === undefined) return "absent";
@@ -108,17 +115,17 @@ async function askIn(
 }
 
 /** @returns what the departure waits for; `null` if the node is out and nobody needs it */
-async function obstacle(
+async function findObstacle(
   context: Context,
   membership: Membership,
-  { wallet, counted, removedBy }: Leaver,
+  { wallet, counted, removedBy }: LeavingNode,
 ): Promise<string | null> {
   if (removedBy === null) return whyStillMember(context, membership, wallet);
   if (!counted) return null;
-  const borneOut = await Promise.all(
-    membership.members.map(({ endpoint }) => isBorneOutAt(endpoint, removedBy)),
+  const committed = await Promise.all(
+    membership.members.map(({ endpoint }) => hasCommittedInMandate(endpoint, removedBy)),
   );
-  if (borneOut.includes(true)) return null;
+  if (committed.includes(true)) return null;
   return `removed by mandate ${removedBy}; waits for the others to go on without it`;
 }
 
@@ -129,17 +136,17 @@ async function whyStillMember(
   wallet: string,
 ): Promise<string> {
   const others = members.filter((seat) => seat.wallet !== wallet);
-  const statuses = await Promise.all(others.map(({ endpoint }) => statusAt(endpoint)));
-  const silent = others.filter((_, position) => !isLive(statuses[position] ?? null));
+  const statuses = await Promise.all(others.map(({ endpoint }) => fetchStatus(endpoint)));
+  const notLive = others.filter((_, position) => !isLive(statuses[position] ?? null));
   const needed = quorumSize(others.length);
-  if (others.length - silent.length >= needed) return "waits for the leader to remove it";
+  if (others.length - notLive.length >= needed) return "waits for the leader to remove it";
   const names = new Map(record().nodes.map((node) => [node.wallet, nodeName(node.number)]));
-  const list = silent.map((seat) => names.get(seat.wallet) ?? `token-${seat.tokenId}`).join(", ");
+  const list = notLive.map((seat) => names.get(seat.wallet) ?? `token-${seat.tokenId}`).join(", ");
   return `waits until a quorum without it is live, ${needed} of ${others.length}; not live: ${list}`;
 }
 
 async function finish(
-  { context, number, say }: Change,
+  { context, number, log }: MemberChange,
   operator: Operator,
   wallet: string,
   { members }: Membership,
@@ -148,23 +155,23 @@ async function finish(
   const name = nodeName(number);
   const ended = supervisor.isRunning(name) ? "process ended" : "had ended before";
   await supervisor.stop([name], graceMs);
-  await supervisor.stop([agentServiceOf(number)], graceMs);
-  say(`${ended}; its disk stays in ${layout.nodeDir(name)}`);
+  await supervisor.stop([agentServiceName(number)], graceMs);
+  log(`${ended}; its disk stays in ${layout.nodeDir(name)}`);
   const containers = await endWorkloads(layout, number).catch((error: unknown) => {
-    say(reasonOf(error));
+    log(reasonOf(error));
     return [];
   });
-  if (containers.length > 0) say(`its containers ended: ${containers.join(", ")}`);
-  await takeTokenBack(operator, wallet).catch((error: unknown) => {
-    say(`its token is still assigned to it: ${reasonOf(error)}`);
+  if (containers.length > 0) log(`its containers ended: ${containers.join(", ")}`);
+  await reclaimToken(operator, wallet).catch((error: unknown) => {
+    log(`its token is still assigned to it: ${reasonOf(error)}`);
   });
-  await strikeNode(context, number);
+  await removeRecordedNode(context, number);
   const count = members.length === 1 ? "1 member" : `${members.length} members`;
-  say(`left: ${count} now, quorum ${quorumSize(members.length)}`);
+  log(`left: ${count} now, quorum ${quorumSize(members.length)}`);
 }
 
-async function takeTokenBack(operator: Operator, wallet: string): Promise<void> {
-  await ask(operator, wallet);
+async function reclaimToken(operator: Operator, wallet: string): Promise<void> {
+  await requestRemoval(operator, wallet);
   const { standing, tokenId } = await operator.node(wallet);
   if (standing === "left" && tokenId !== 0n) await operator.takeBack(tokenId);
 }

@@ -1,8 +1,8 @@
-/** Departures under way. Each continues even if nobody waits for it any more. */
+/** Departures in progress. Each continues even if nobody waits for it any more. */
 
 import { reasonOf } from "../../lib/failure.ts";
 import type { Context } from "../context.ts";
-import { linesAbout } from "./change.ts";
+import { createNodeLogger } from "./change.ts";
 import { depart } from "./departure.ts";
 
 export type Departure = {
@@ -11,51 +11,51 @@ export type Departure = {
   /** The last line that was reported; empty at first. */
   lastText(): string;
   /** Passes on each line from now on. Returns a function that ends this. */
-  follow(tell: (line: string) => void): () => void;
+  follow(listener: (line: string) => void): () => void;
 };
 
 export type Departures = {
-  /** Begins the node's departure, or returns the one under way. */
-  of(number: number, wallet: string): Departure;
-  isUnderWay(number: number): boolean;
+  /** Starts the node's departure, or returns the one in progress. */
+  getOrStart(number: number, wallet: string): Departure;
+  isInProgress(number: number): boolean;
 };
 
 export function createDepartures(context: Context, signal: AbortSignal): Departures {
-  const underWay = new Map<number, Departure>();
+  const inProgress = new Map<number, Departure>();
 
-  function begin(number: number, wallet: string): Departure {
-    const followers = new Set<(line: string) => void>();
+  function start(number: number, wallet: string): Departure {
+    const listeners = new Set<(line: string) => void>();
     let last = "";
-    const tellAll = linesAbout(number, (line) => {
+    const broadcast = createNodeLogger(number, (line) => {
       context.report(line);
-      for (const tell of followers) tell(line);
+      for (const listener of listeners) listener(line);
     });
-    const say = (text: string) => {
+    const log = (text: string) => {
       last = text;
-      tellAll(text);
+      broadcast(text);
     };
-    const done = depart({ context, number, say, signal }, wallet).finally(() =>
-      underWay.delete(number),
+    const done = depart({ context, number, log, signal }, wallet).finally(() =>
+      inProgress.delete(number),
     );
     done.catch((error: unknown) => {
-      if (!signal.aborted) say(`stays: ${reasonOf(error)}`);
+      if (!signal.aborted) log(`stays: ${reasonOf(error)}`);
     });
     return {
       done,
       lastText: () => last,
-      follow(tell) {
-        followers.add(tell);
-        return () => followers.delete(tell);
+      follow(listener) {
+        listeners.add(listener);
+        return () => listeners.delete(listener);
       },
     };
   }
 
   return {
-    of(number, wallet) {
-      const found = underWay.get(number) ?? begin(number, wallet);
-      underWay.set(number, found);
+    getOrStart(number, wallet) {
+      const found = inProgress.get(number) ?? start(number, wallet);
+      inProgress.set(number, found);
       return found;
     },
-    isUnderWay: (number) => underWay.has(number),
+    isInProgress: (number) => inProgress.has(number),
   };
 }

@@ -3,36 +3,36 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { ChangeError, reasonOf } from "../../lib/failure.ts";
-import { nodeName, nodeUrl, rpcUrlOf } from "../../target/addresses.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
 import { guestSocket } from "../../target/layout.ts";
 import { setUp } from "../chain/setup.ts";
 import type { Context } from "../context.ts";
 import { serves } from "../node.ts";
-import { answerTimeoutMs, blocksMs, startAgents, startNode } from "../nodes.ts";
-import { agentServiceOf, askAgainMs, type Change, type WaitLimits } from "./change.ts";
-import { operatorOf } from "./operator.ts";
-import { noteNode, strikeNode } from "./roll.ts";
-import { isLive, lagAt, type NodeStatus, statusAt } from "./status.ts";
+import { blockDelayMs, startAgents, startNode, startTimeoutMs } from "../nodes.ts";
+import { agentServiceName, type MemberChange, pollIntervalMs, type WaitLimits } from "./change.ts";
+import { createOperator } from "./operator.ts";
+import { removeRecordedNode, updateRecordedNode } from "./roll.ts";
+import { fetchLag, fetchStatus, isLive, type NodeStatus } from "./status.ts";
 
 const graceMs = 3_500;
 
 /**
- * Resolves once the node serves as a member. The leader admits it by itself. If this gives up, only
- * time may be missing, and the node goes on without it.
+ * Resolves once the node serves as a member. The leader admits it automatically. After a timeout the node keeps
+ * running, and may still be admitted.
  *
  * @throws ChangeError
  */
-export async function join(change: Change, limits: WaitLimits): Promise<void> {
-  const { context, number, say, signal } = change;
+export async function join(change: MemberChange, limits: WaitLimits): Promise<void> {
+  const { context, number, log, signal } = change;
   const name = nodeName(number);
   try {
-    await startAgents(context, agentServiceOf(number), [number]);
-    say(`guest agent at ${guestSocket(context.record().socketDir, name)}`);
-    const wallet = await provide(change);
+    await startAgents(context, agentServiceName(number), [number]);
+    log(`guest agent at ${guestSocket(context.record().socketDir, name)}`);
+    const wallet = await provisionWallet(change);
     await startNode(context, number);
-    say(`started at ${nodeUrl(context.record(), number)}`);
-    await untilMember(change, wallet, limits);
-    say(await placeOf(context, name, wallet));
+    log(`started at ${nodeUrl(context.record(), number)}`);
+    await waitUntilMember(change, wallet, limits);
+    log(await describeAdmission(context, name, wallet));
   } catch (error) {
     signal.throwIfAborted();
     if (!context.supervisor.isRunning(name)) await undo(change);
@@ -41,51 +41,55 @@ export async function join(change: Change, limits: WaitLimits): Promise<void> {
 }
 
 /** @returns the node's wallet, with gas and a token */
-async function provide({ context, number, say }: Change): Promise<string> {
+async function provisionWallet({ context, number, log }: MemberChange): Promise<string> {
   const { socketDir, basePort, deployment } = context.record();
   const name = nodeName(number);
   const { nodes } = await setUp({
-    rpcUrl: rpcUrlOf(basePort),
+    rpcUrl: localRpcUrl(basePort),
     agents: [{ name, endpoint: guestSocket(socketDir, name) }],
     contract: deployment?.contract ?? null,
-    timeoutMs: answerTimeoutMs + blocksMs(context),
+    timeoutMs: startTimeoutMs + blockDelayMs(context),
   });
   const wallet = nodes[0]?.wallet;
   if (wallet === undefined) throw new ChangeError(`${name} has no wallet`);
-  await noteNode(context, number, { wallet });
-  say(`wallet ${wallet} funded, a token minted and assigned to it`);
+  await updateRecordedNode(context, number, { wallet });
+  log(`wallet ${wallet} funded, a token minted and assigned to it`);
   return wallet;
 }
 
-async function untilMember(change: Change, wallet: string, limits: WaitLimits): Promise<void> {
+async function waitUntilMember(
+  change: MemberChange,
+  wallet: string,
+  limits: WaitLimits,
+): Promise<void> {
   const { timeoutMs, abandoned } = limits;
-  const { context, number, say, signal } = change;
+  const { context, number, log, signal } = change;
   const [name, url] = [nodeName(number), nodeUrl(context.record(), number)];
   const until = performance.now() + timeoutMs;
   for (;;) {
     context.supervisor.requireRunning(name);
-    const status = await statusAt(url);
+    const status = await fetchStatus(url);
     if (isLive(status) && (await serves(url))) return;
-    const progress = await progressOf(status, wallet);
-    say(progress);
+    const progress = await describeProgress(status, wallet);
+    log(progress);
     if (abandoned.aborted || performance.now() > until) {
       throw new ChangeError(
         `${name} is not a member after ${timeoutMs / 1_000} s: ${progress}; it goes on by itself, ` +
           `see ${url}/status and ${context.layout.log(name)}`,
       );
     }
-    await delay(askAgainMs, undefined, { signal });
+    await delay(pollIntervalMs, undefined, { signal });
   }
 }
 
-async function progressOf(status: NodeStatus | null, wallet: string): Promise<string> {
+async function describeProgress(status: NodeStatus | null, wallet: string): Promise<string> {
   if (status === null) return "its process starts";
   switch (status.role) {
     case "unregistered":
       return status.waitingFor === undefined ? "registers" : `waits for ${status.waitingFor}`;
     case "pending": {
       const { leader } = status;
-      const lag = leader === null ? null : await lagAt(leader.endpoint, wallet);
+      const lag = leader === null ? null : await fetchLag(leader.endpoint, wallet);
       return lag === null ? "pending" : `pending, ${lag} entries behind`;
     }
     default:
@@ -93,8 +97,8 @@ async function progressOf(status: NodeStatus | null, wallet: string): Promise<st
   }
 }
 
-async function placeOf(context: Context, name: string, wallet: string): Promise<string> {
-  const { mandate, members } = await operatorOf(context).membership();
+async function describeAdmission(context: Context, name: string, wallet: string): Promise<string> {
+  const { mandate, members } = await createOperator(context).membership();
   const rank = members.findIndex((member) => member.wallet === wallet) + 1;
   if (rank === 0)
     throw new ChangeError(`${name} was admitted, and removed again by mandate ${mandate}`);
@@ -103,19 +107,19 @@ async function placeOf(context: Context, name: string, wallet: string): Promise<
 }
 
 /** Removes a node that never ran, or ended before it was a member. Only its disk stays. */
-async function undo({ context, number, say }: Change): Promise<void> {
+async function undo({ context, number, log }: MemberChange): Promise<void> {
   const wallet = context.record().nodes.find((node) => node.number === number)?.wallet ?? null;
   try {
-    const operator = operatorOf(context);
+    const operator = createOperator(context);
     const { standing, tokenId } =
       wallet === null ? { standing: "none", tokenId: 0n } : await operator.node(wallet);
     if (standing === "active") return;
     if (standing === "pending") await operator.retire(tokenId);
     if (standing !== "revoked" && tokenId !== 0n) await operator.takeBack(tokenId);
-    await context.supervisor.stop([agentServiceOf(number)], graceMs);
-    await strikeNode(context, number);
-    say("did not come in, and is given up");
+    await context.supervisor.stop([agentServiceName(number)], graceMs);
+    await removeRecordedNode(context, number);
+    log("did not join, and was removed");
   } catch (error) {
-    say(`cannot be given up: ${reasonOf(error)}; the next start goes on with it`);
+    log(`cannot be removed: ${reasonOf(error)}; the next start goes on with it`);
   }
 }

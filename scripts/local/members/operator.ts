@@ -1,12 +1,12 @@
 /** The operator's calls to the contract: its reads, and its requests with the tokens it holds. */
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type MembershipReader, membershipReader } from "../../contracts/membership.ts";
 import { type Outbox, openOutbox } from "../../contracts/outbox.ts";
 import { retire, takeBack } from "../../contracts/tokens.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import { rpcUrlOf } from "../../target/addresses.ts";
+import { localRpcUrl } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
-import { answerTimeoutMs, blocksMs } from "../nodes.ts";
+import { blockDelayMs, startTimeoutMs } from "../nodes.ts";
 
 export type Operator = MembershipReader & {
   /** Resolves once it is mined. @throws Error saying why it was refused */
@@ -16,19 +16,19 @@ export type Operator = MembershipReader & {
 
 const callTimeoutMs = 5_000;
 
-export function operatorOf(context: Context): Operator {
+export function createOperator(context: Context): Operator {
   const { basePort, deployment } = context.record();
   if (deployment === null) throw new ChangeError("there is no contract yet: the cluster starts");
   const { contract } = deployment;
-  const rpc = rpcEndpoint(rpcUrlOf(basePort), 0, callTimeoutMs);
-  const carryOut = async (act: (outbox: Outbox) => Promise<void>) => {
+  const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, callTimeoutMs);
+  const sendAndWait = async (act: (outbox: Outbox) => Promise<void>) => {
     const outbox = await openOutbox(rpc);
     await act(outbox);
-    await outbox.settled(answerTimeoutMs + blocksMs(context));
+    await outbox.settled(startTimeoutMs + blockDelayMs(context));
   };
   return {
     ...membershipReader(rpc, contract),
-    retire: (tokenId) => carryOut((outbox) => retire(outbox, contract, tokenId)),
-    takeBack: (tokenId) => carryOut((outbox) => takeBack(outbox, contract, tokenId)),
+    retire: (tokenId) => sendAndWait((outbox) => retire(outbox, contract, tokenId)),
+    takeBack: (tokenId) => sendAndWait((outbox) => takeBack(outbox, contract, tokenId)),
   };
 }

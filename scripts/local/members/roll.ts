@@ -9,7 +9,7 @@ import {
   portsOfNode,
   requireFree,
 } from "../../target/ports.ts";
-import { numbersIn, type RecordedNode } from "../../target/record.ts";
+import { nodeNumbers, type RecordedNode } from "../../target/record.ts";
 import type { Context } from "../context.ts";
 
 /**
@@ -18,7 +18,7 @@ import type { Context } from "../context.ts";
  * @throws ChangeError if there is no room for more nodes
  * @throws StartError naming the ports that are in use
  */
-export async function enrolNode({ record, update }: Context): Promise<number> {
+export async function addRecordedNode({ record, update }: Context): Promise<number> {
   const { nodes, lastNumber, basePort } = record();
   if (nodes.length >= nodeCountMax) {
     throw new ChangeError(
@@ -28,7 +28,7 @@ export async function enrolNode({ record, update }: Context): Promise<number> {
   if (lastNumber >= nodeNumberMax) {
     throw new ChangeError(
       `all numbers up to ${nodeNumberMax} were given out, and none is given again; ` +
-        "a new cluster begins anew with 1",
+        "a new cluster starts again at 1",
     );
   }
   const number = lastNumber + 1;
@@ -44,12 +44,12 @@ export function requireNode({ record }: Context, number: number): RecordedNode {
   const { nodes, lastNumber } = record();
   const node = nodes.find((each) => each.number === number);
   if (node !== undefined) return node;
-  const list = numbersIn(record()).map(nodeName).join(", ");
-  const why = number <= lastNumber ? "has left, or never came in" : "is unknown";
+  const list = nodeNumbers(record()).map(nodeName).join(", ");
+  const why = number <= lastNumber ? "has left, or never joined" : "is unknown";
   throw new ChangeError(`${nodeName(number)} ${why}; expected one of ${list}`);
 }
 
-export function noteNode(
+export function updateRecordedNode(
   { record, update }: Context,
   number: number,
   change: Partial<Pick<RecordedNode, "wallet" | "leaving">>,
@@ -61,6 +61,6 @@ export function noteNode(
 }
 
 /** Removes the node from the record. Its number stays taken. */
-export function strikeNode({ record, update }: Context, number: number): Promise<void> {
+export function removeRecordedNode({ record, update }: Context, number: number): Promise<void> {
   return update({ nodes: record().nodes.filter((node) => node.number !== number) });
 }

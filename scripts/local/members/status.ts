@@ -5,7 +5,7 @@ import { get } from "../../target/request.ts";
 const defaultTimeoutMs = 1_000;
 
 const statusSchema = z.object({
-  /** `slot`: its slot on the contract; `null`: it is no member. */
+  /** `slot`: its slot on the contract; `null`: it is not a member. */
   node: z.object({ slot: z.number().nullable() }),
   role: z.enum(["leader", "follower", "recovering", "pending", "unregistered"]),
   /** Like all numbers here, `null` while the node does not know it yet. */
@@ -24,8 +24,8 @@ const rowsSchema = z.array(z.object({ wallet: z.string(), lagEntries: z.number()
 export type NodeStatus = Readonly<z.infer<typeof statusSchema>>;
 
 /** @returns `null` if the node does not answer */
-export async function statusAt(url: string, timeoutMs?: number): Promise<NodeStatus | null> {
-  return statusSchema.safeParse(await answerOf(`${url}/status`, timeoutMs)).data ?? null;
+export async function fetchStatus(url: string, timeoutMs?: number): Promise<NodeStatus | null> {
+  return statusSchema.safeParse(await fetchJson(`${url}/status`, timeoutMs)).data ?? null;
 }
 
 /**
@@ -34,8 +34,8 @@ export async function statusAt(url: string, timeoutMs?: number): Promise<NodeSta
  * @param wallet lower case
  * @returns `null` if it does not know
  */
-export async function lagAt(url: string, wallet: string): Promise<number | null> {
-  const rows = rowsSchema.safeParse(await answerOf(`${url}/members`)).data ?? [];
+export async function fetchLag(url: string, wallet: string): Promise<number | null> {
+  const rows = rowsSchema.safeParse(await fetchJson(`${url}/members`)).data ?? [];
   return rows.find((row) => row.wallet.toLowerCase() === wallet)?.lagEntries ?? null;
 }
 
@@ -44,10 +44,10 @@ export async function lagAt(url: string, wallet: string): Promise<number | null>
  * later one, appended. Only then does its log alone show, after a restart, that the roster of that
  * mandate has replaced the ones before.
  */
-export async function isBorneOutAt(url: string, mandate: number): Promise<boolean> {
-  const status = await statusAt(url);
+export async function hasCommittedInMandate(url: string, mandate: number): Promise<boolean> {
+  const status = await fetchStatus(url);
   if (status === null || status.leader === null || status.leader.mandate < mandate) return false;
-  const page = await answerOf(`${url}/log?from=${Math.max(1, status.commitIndex ?? 1)}&limit=1`);
+  const page = await fetchJson(`${url}/log?from=${Math.max(1, status.commitIndex ?? 1)}&limit=1`);
   const entry = logSchema.safeParse(page).data?.entries[0];
   return entry !== undefined && entry.term === status.term && entry.kind !== "term-start";
 }
@@ -57,7 +57,7 @@ export function isLive(status: NodeStatus | null): status is NodeStatus {
   return status?.role === "leader" || status?.role === "follower";
 }
 
-async function answerOf(url: string, timeoutMs = defaultTimeoutMs): Promise<unknown> {
+async function fetchJson(url: string, timeoutMs = defaultTimeoutMs): Promise<unknown> {
   try {
     return JSON.parse((await get(url, timeoutMs)).text);
   } catch {

@@ -1,5 +1,5 @@
 /** Checks that there is a token for the next node. If votes own the contract, they have to mint it before. */
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import {
   computeTimelockAddress,
   findDevelopmentGovernance,
@@ -14,7 +14,7 @@ import {
 } from "../../contracts/proposal.ts";
 import { encodeMint } from "../../contracts/tokens.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import { nodeName, rpcUrlOf } from "../../target/addresses.ts";
+import { localRpcUrl, nodeName } from "../../target/addresses.ts";
 import { whereText } from "../../target/runningCluster.ts";
 import type { Context } from "../context.ts";
 
@@ -25,7 +25,7 @@ export async function requireToken({ record, layout }: Context): Promise<void> {
   const { basePort, deployment, lastNumber } = record();
   if (deployment === null) throw new ChangeError("there is no contract yet: the cluster starts");
   const { contract } = deployment;
-  const rpc = rpcEndpoint(rpcUrlOf(basePort), 0, callTimeoutMs);
+  const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, callTimeoutMs);
   const [{ from: operator }, reader] = [await openOutbox(rpc), membershipReader(rpc, contract)];
   const owner = await reader.owner();
   if (owner === operator || (await reader.spareTokens(operator, 1)).length > 0) return;
@@ -49,6 +49,6 @@ export async function requireToken({ record, layout }: Context): Promise<void> {
       : `That is proposed. To have it done once it is voted for:\n  npx dstack-cluster governance carry ${proposed} --wait${where}`;
   throw new ChangeError(
     `${name} needs a token, which only votes can mint: they own the contract. ${next}\n` +
-      "Once that is voted for and carried out, run this again",
+      "Once that proposal has passed and is executed, run this again",
   );
 }

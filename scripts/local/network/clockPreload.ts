@@ -7,12 +7,12 @@
  */
 import { readFileSync } from "node:fs";
 
-const lookEveryMs = 50;
-const RightDate = Date;
+const pollIntervalMs = 50;
+const RealDate = Date;
 const { CHAOS_CLOCK: path } = process.env;
 let offMs = 0;
 
-function look(): void {
+function readOffset(): void {
   try {
     offMs = Number(readFileSync(path ?? "", "utf8")) || 0;
   } catch {
@@ -20,18 +20,18 @@ function look(): void {
   }
 }
 
-class ShiftedDate extends RightDate {
-  constructor(...given: readonly unknown[]) {
-    super(...((given.length === 0 ? [RightDate.now() + offMs] : given) as [number]));
+class ShiftedDate extends RealDate {
+  constructor(...args: readonly unknown[]) {
+    super(...((args.length === 0 ? [RealDate.now() + offMs] : args) as [number]));
   }
 
   static override now(): number {
-    return RightDate.now() + offMs;
+    return RealDate.now() + offMs;
   }
 }
 
 if (path !== undefined) {
-  look();
-  setInterval(look, lookEveryMs).unref();
+  readOffset();
+  setInterval(readOffset, pollIntervalMs).unref();
   globalThis.Date = ShiftedDate as DateConstructor;
 }

@@ -6,35 +6,35 @@ import { makeFolder } from "../../../node/src/folder.ts";
 import type { Command } from "../../lib/child.ts";
 import { signedDuration } from "../../lib/duration.ts";
 import { nodeName } from "../../target/addresses.ts";
-import type { Mark } from "../control/words.ts";
+import type { FaultLabel } from "../control/words.ts";
 
 export type Clocks = {
   adapt(number: number, command: Command): Command;
   /** @param offMs how far the clock is ahead; 0 is right */
   set(number: number, offMs: number): Promise<void>;
-  mend(): Promise<void>;
-  marksOn(number: number): readonly Mark[];
+  heal(): Promise<void>;
+  marksOn(number: number): readonly FaultLabel[];
 };
 
 export const clockPreload = fileURLToPath(new URL("./clockPreload.ts", import.meta.url));
 /** The environment variable with the path of the clock's file. */
 export const clockVariable = "CHAOS_CLOCK";
 
-export function clockFileOf(number: number): string {
+export function clockFileName(number: number): string {
   return `${nodeName(number)}.clock`;
 }
 
 /** @param folder made when the first clock is set */
 export function createClocks(folder: string): Clocks {
   const offsets = new Map<number, number>();
-  const fileOf = (number: number) => join(folder, clockFileOf(number));
+  const filePath = (number: number) => join(folder, clockFileName(number));
 
   async function set(number: number, offMs: number): Promise<void> {
     await makeFolder(folder);
     // Replaced in one step, so that nobody reads half a number.
-    const next = `${fileOf(number)}.next`;
+    const next = `${filePath(number)}.next`;
     await writeFile(next, String(offMs));
-    await rename(next, fileOf(number));
+    await rename(next, filePath(number));
     offsets.set(number, offMs);
   }
 
@@ -43,10 +43,10 @@ export function createClocks(folder: string): Clocks {
       ...command,
       // The preload comes before the program's own file, which is the last argument.
       args: command.args.toSpliced(-1, 0, "--import", clockPreload),
-      env: { ...command.env, [clockVariable]: fileOf(number) },
+      env: { ...command.env, [clockVariable]: filePath(number) },
     }),
     set,
-    async mend() {
+    async heal() {
       for (const number of offsets.keys()) await set(number, 0);
     },
     marksOn(number) {

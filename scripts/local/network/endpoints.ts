@@ -1,31 +1,31 @@
-/** Each node's RPC endpoint: a proxy to the chain that can change the answers. */
+/** Each node's RPC endpoint: a proxy to the chain that can change the responses. */
 
 import type { Command } from "../../lib/child.ts";
 import { host } from "../../target/ports.ts";
-import type { Mark, RpcBehaviour } from "../control/words.ts";
-import { lieAbout } from "./lies.ts";
+import type { FaultLabel, RpcBehaviour } from "../control/words.ts";
+import { createLie } from "./lies.ts";
 import { lateLogs, overDailyLimit, stillIndexing } from "./providers.ts";
 import { type RpcMode, startRpcProxy } from "./rpcProxy.ts";
 
 export type Endpoints = {
   /** The RPC URL for that node. */
-  urlOf(number: number): string;
+  nodeUrl(number: number): string;
   adapt(number: number, command: Command): Command;
   /** @param nth the member that a lie is about, from 0, in their order, again and again */
   set(number: number, behaviour: RpcBehaviour, nth?: number): void;
-  mend(): void;
-  marksOn(number: number): readonly Mark[];
+  heal(): void;
+  marksOn(number: number): readonly FaultLabel[];
   close(): Promise<void>;
 };
 
 const slowMs = 1_500;
 const lateBlocks = 5;
 
-export const rpcWords: Readonly<Record<RpcBehaviour, string>> = {
+export const rpcDescriptions: Readonly<Record<RpcBehaviour, string>> = {
   true: "tells the truth",
-  away: "is away",
+  away: "is unreachable",
   hangs: "takes calls and never answers",
-  slow: `takes ${slowMs} ms for each answer`,
+  slow: `takes ${slowMs} ms for each response`,
   "over-limit": "refuses all calls, as over its daily limit",
   indexing: "refuses receipts, as while it indexes",
   "late-logs": `has logs ${lateBlocks} blocks late`,
@@ -50,30 +50,30 @@ export async function openEndpoints(chainUrl: () => string, at = host): Promise<
 
   function set(number: number, behaviour: RpcBehaviour, nth = number): void {
     behaviours.set(number, behaviour);
-    proxy.set(number, modeOf(behaviour, nth));
+    proxy.set(number, toRpcMode(behaviour, nth));
   }
 
   return {
-    urlOf: proxy.urlOf,
+    nodeUrl: proxy.nodeUrl,
     adapt: (number, command) => ({
       ...command,
-      env: { ...command.env, RPC_URLS: proxy.urlOf(number) },
+      env: { ...command.env, RPC_URLS: proxy.nodeUrl(number) },
     }),
     set,
-    mend() {
+    heal() {
       for (const number of behaviours.keys()) set(number, "true");
     },
     marksOn(number) {
       const behaviour = behaviours.get(number) ?? "true";
       if (behaviour === "true") return [];
       const hampers = behaviour !== "slow" && behaviour !== "late-logs";
-      return [{ text: `RPC ${rpcWords[behaviour]}`, hampers }];
+      return [{ text: `RPC ${rpcDescriptions[behaviour]}`, hampers }];
     },
     close: () => proxy.close(),
   };
 }
 
-function modeOf(behaviour: RpcBehaviour, nth: number): RpcMode {
+function toRpcMode(behaviour: RpcBehaviour, nth: number): RpcMode {
   switch (behaviour) {
     case "true":
     case "away":
@@ -88,13 +88,13 @@ function modeOf(behaviour: RpcBehaviour, nth: number): RpcMode {
     case "late-logs":
       return { kind: "provider", tamper: lateLogs(lateBlocks) };
     case "lies-mandate":
-      return { kind: "lies", lie: lieAbout("mandate", nth) };
+      return { kind: "lies", lie: createLie("mandate", nth) };
     case "lies-leader":
-      return { kind: "lies", lie: lieAbout("leader", nth) };
+      return { kind: "lies", lie: createLie("leader", nth) };
     case "lies-successor":
-      return { kind: "lies", lie: lieAbout("successor", nth) };
+      return { kind: "lies", lie: createLie("successor", nth) };
     case "lies-roster":
-      return { kind: "lies", lie: lieAbout("roster", nth) };
+      return { kind: "lies", lie: createLie("roster", nth) };
     default:
       return behaviour satisfies never;
   }

@@ -1,26 +1,29 @@
-/** `dstack-cluster start --faults`: the means for faults in the nodes' path, and in their processes. */
+/**
+ * Fault injection for `dstack-cluster start --faults`: proxies for the nodes' links and RPC endpoints, and a preload
+ * for their clocks.
+ */
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Command } from "../../lib/child.ts";
 import { signedDuration } from "../../lib/duration.ts";
 import { ChangeError, reasonOf, StartError } from "../../lib/failure.ts";
-import { nodeName, rpcUrlOf } from "../../target/addresses.ts";
+import { localRpcUrl, nodeName } from "../../target/addresses.ts";
 import type { Layout } from "../../target/layout.ts";
 import { host, nodePortsOf } from "../../target/ports.ts";
 import { type ClusterRecord, readRecord } from "../../target/record.ts";
 import type { AdaptNode } from "../context.ts";
 import { cloneName } from "../control/faults.ts";
-import type { Levers } from "../control/injectors.ts";
-import type { LeverRequest } from "../control/words.ts";
+import type { FaultInjection } from "../control/injectors.ts";
+import type { EnvironmentFaultRequest } from "../control/words.ts";
 import { type Clocks, createClocks } from "./clocks.ts";
-import { type Endpoints, openEndpoints, rpcWords } from "./endpoints.ts";
+import { type Endpoints, openEndpoints, rpcDescriptions } from "./endpoints.ts";
 import { clonePeerPort, type Links, openLinks } from "./links.ts";
-import { ownersAreKnown } from "./owner.ts";
+import { canFindSocketOwners } from "./owner.ts";
 
-export type OpenLevers = {
+export type FaultInjectionHandle = {
   readonly adaptNode: AdaptNode;
-  readonly levers: Levers;
+  readonly levers: FaultInjection;
   readonly onDelivery: Links["onDelivery"];
   /** Call this once the cluster is stopped. */
   close(): Promise<void>;
@@ -30,36 +33,37 @@ export type OpenLevers = {
 const cloneHttpOffset = 500;
 
 /**
- * @param complain called if a proxy cannot listen
+ * @param logError called if a proxy cannot listen
  * @throws StartError if the system cannot tell which node dials
  */
-export async function openLevers(
+export async function openFaultInjection(
   layout: Layout,
-  complain: (line: string) => void,
-): Promise<OpenLevers> {
-  if (!ownersAreKnown)
+  logError: (line: string) => void,
+): Promise<FaultInjectionHandle> {
+  if (!canFindSocketOwners)
     throw new StartError("faults need Linux: it reads from /proc which member opened a connection");
-  const recordNow = () => recordIn(layout);
-  const links = await openLinks(recordNow, (number, error) =>
-    complain(`no proxy stands before ${nodeName(number)}: ${reasonOf(error)}`),
+  const getRecord = () => requireRecord(layout);
+  const links = await openLinks(getRecord, (number, error) =>
+    logError(`could not start the proxy for ${nodeName(number)}: ${reasonOf(error)}`),
   );
-  const endpoints = await openEndpoints(() => rpcUrlOf(recordNow().basePort));
+  const endpoints = await openEndpoints(() => localRpcUrl(getRecord().basePort));
   const clocks = createClocks(layout.faultsDir);
   const commands = new Map<number, Command>();
-  const parts = [links, endpoints, clocks];
+  const injectors = [links, endpoints, clocks];
   return {
     adaptNode(number, command) {
-      const adapted = parts.reduce((each, part) => part.adapt(number, each), command);
+      const adapted = injectors.reduce((each, injector) => injector.adapt(number, each), command);
       commands.set(number, adapted);
       return adapted;
     },
     levers: {
-      pull: (request) => pull(request, { links, endpoints, clocks }),
+      pull: (request) => applyFault(request, { links, endpoints, clocks }),
       async releaseLevers() {
-        for (const part of parts) await part.mend();
+        for (const injector of injectors) await injector.heal();
       },
-      marksOn: (number) => parts.flatMap((part) => part.marksOn(number)),
-      clone: (number) => cloneOf(number, { layout, commands, basePort: recordNow().basePort }),
+      marksOn: (number) => injectors.flatMap((injector) => injector.marksOn(number)),
+      clone: (number) =>
+        buildCloneCommand(number, { layout, commands, basePort: getRecord().basePort }),
     },
     onDelivery: links.onDelivery,
     async close() {
@@ -70,9 +74,12 @@ export async function openLevers(
   };
 }
 
-type Parts = { readonly links: Links; readonly endpoints: Endpoints; readonly clocks: Clocks };
+type Injectors = { readonly links: Links; readonly endpoints: Endpoints; readonly clocks: Clocks };
 
-async function pull(request: LeverRequest, { links, endpoints, clocks }: Parts): Promise<string> {
+async function applyFault(
+  request: EnvironmentFaultRequest,
+  { links, endpoints, clocks }: Injectors,
+): Promise<string> {
   const names = request.numbers.map(nodeName).join(", ");
   switch (request.kind) {
     case "partition": {
@@ -95,7 +102,7 @@ async function pull(request: LeverRequest, { links, endpoints, clocks }: Parts):
       return `connections of ${names} reset`;
     case "rpc":
       for (const number of request.numbers) endpoints.set(number, request.behaviour, request.nth);
-      return `RPC endpoint of ${names} ${rpcWords[request.behaviour]}`;
+      return `RPC endpoint of ${names} ${rpcDescriptions[request.behaviour]}`;
     case "clock":
       for (const number of request.numbers) await clocks.set(number, request.offMs);
       return `clock of ${names} ${request.offMs === 0 ? "right" : signedDuration(request.offMs)}`;
@@ -118,14 +125,14 @@ function cloneHttpPort(basePort: number, number: number): number {
   return nodePortsOf(basePort, number).http + cloneHttpOffset;
 }
 
-type Cloning = {
+type CloneOptions = {
   readonly layout: Layout;
   /** The command with which each node was last started. */
   readonly commands: ReadonlyMap<number, Command>;
   readonly basePort: number;
 };
 
-function cloneOf(number: number, { layout, commands, basePort }: Cloning): Command {
+function buildCloneCommand(number: number, { layout, commands, basePort }: CloneOptions): Command {
   const dataDir = cloneDisk(layout, number);
   const original = commands.get(number);
   if (original === undefined || !existsSync(dataDir)) {
@@ -141,7 +148,7 @@ function cloneOf(number: number, { layout, commands, basePort }: Cloning): Comma
   return { ...original, env, logFile: layout.log(cloneName(number)) };
 }
 
-function recordIn(layout: Layout): ClusterRecord {
+function requireRecord(layout: Layout): ClusterRecord {
   const record = readRecord(layout.record);
   if (record === null) throw new StartError(`there is no record in ${layout.dataDir}`);
   return record;

@@ -15,9 +15,9 @@ export const lieNames = ["mandate", "leader", "successor", "roster"] as const;
 export type LieName = (typeof lieNames)[number];
 
 /** @param nth the member that the lie is about */
-export function lieAbout(name: LieName, nth: number): Lie {
+export function createLie(name: LieName, nth: number): Lie {
   let falsified: Cluster | null = null;
-  return retelling("cluster", (truth) => {
+  return falsifyResult("cluster", (truth) => {
     // The lie stays the same as long as it lasts.
     falsified ??= changed(name, nth, truth);
     return falsified;
@@ -49,11 +49,11 @@ function changed(name: LieName, nth: number, truth: Cluster): Cluster {
 }
 
 /**
- * Changes the results of one of the contract's functions. All other answers are true.
+ * Changes the results of one of the contract's functions. All other responses are true.
  *
  * @param change gets the true result
  */
-export function retelling<Name extends Functions["name"]>(
+export function falsifyResult<Name extends Functions["name"]>(
   name: Name,
   change: (truth: CallResult<Name>) => CallResult<Name>,
 ): Lie {
@@ -62,10 +62,12 @@ export function retelling<Name extends Functions["name"]>(
   return (call, truth) => {
     const [request] = call.params as readonly { readonly data?: string }[];
     if (call.method !== "eth_call" || !request?.data?.startsWith(selector)) return truth;
-    const answer = JSON.parse(truth) as { readonly result?: `0x${string}` };
-    if (answer.result === undefined) return truth;
-    const changed = change(AbiFunction.decodeResult(definition, answer.result) as CallResult<Name>);
+    const response = JSON.parse(truth) as { readonly result?: `0x${string}` };
+    if (response.result === undefined) return truth;
+    const changed = change(
+      AbiFunction.decodeResult(definition, response.result) as CallResult<Name>,
+    );
     const result = AbiFunction.encodeResult(definition, changed as never);
-    return JSON.stringify({ ...answer, result });
+    return JSON.stringify({ ...response, result });
   };
 }

@@ -3,12 +3,12 @@
 export type LinkState = {
   /** Nothing passes, and nobody is told. Bytes wait where a real network would send them again. */
   readonly cut: boolean;
-  /** Delay of every piece. */
+  /** Delay of every chunk. */
   readonly delayMs: number;
-  /** Maximum of an additional random delay for each piece. */
+  /** Maximum of an additional random delay for each chunk. */
   readonly jitterMs: number;
   /**
-   * Probability that a piece is delayed as by lost packets: TCP loses no bytes, but sends them
+   * Probability that a chunk is delayed as by lost packets: TCP loses no bytes, but sends them
    * again after a time-out that doubles each time.
    */
   readonly loss: number;
@@ -44,15 +44,15 @@ export function createLink(): Link {
       current = state;
       for (const listener of [...changes]) listener();
     },
-    onChange: (listener) => listening(changes, listener),
-    onDelivery: (listener) => listening(deliveries, listener),
+    onChange: (listener) => subscribe(changes, listener),
+    onDelivery: (listener) => subscribe(deliveries, listener),
     delivering(bytes) {
       for (const listener of [...deliveries]) listener(bytes);
     },
   };
 }
 
-function listening<T>(listeners: Set<T>, listener: T): () => void {
+function subscribe<T>(listeners: Set<T>, listener: T): () => void {
   listeners.add(listener);
   return () => listeners.delete(listener);
 }
@@ -61,7 +61,7 @@ function listening<T>(listeners: Set<T>, listener: T): () => void {
 const retransmitMs = 200;
 const retransmissionsMax = 5;
 
-/** How long a piece is delayed on a lossy link. @param random 0 ≤ x < 1 */
+/** How long a chunk is delayed on a lossy link. @param random 0 ≤ x < 1 */
 export function stallMs(loss: number, random: () => number): number {
   let [held, next] = [0, retransmitMs];
   for (let count = 0; count < retransmissionsMax && random() < loss; count += 1) {

@@ -1,11 +1,11 @@
 /** The faults of the links between nodes. Each direction combines the faults of its two ends. */
 
 import { nodeName } from "../../target/addresses.ts";
-import type { Mark } from "../control/words.ts";
+import type { FaultLabel } from "../control/words.ts";
 import { cutOffMark } from "../control/words.ts";
 import { type LinkState, openLink } from "./link.ts";
 
-const unheardMark: Mark = { text: "not heard", hampers: true };
+const unheardMark: FaultLabel = { text: "not heard", hampers: true };
 
 export type LinkFaults = {
   /** Replaces earlier partitions, unless they are to stay. */
@@ -13,9 +13,9 @@ export type LinkFaults = {
   slow(numbers: readonly number[], by: Slowness): void;
   /** @param loss 0 to 1 */
   lossy(numbers: readonly number[], loss: number): void;
-  mend(): void;
+  heal(): void;
   between(from: number, to: number): LinkState;
-  marksOn(number: number): readonly Mark[];
+  marksOn(number: number): readonly FaultLabel[];
 };
 
 export type Partition = {
@@ -45,14 +45,14 @@ export function createLinkFaults(): LinkFaults {
     lossy(numbers, loss) {
       for (const number of numbers) losses.set(number, loss);
     },
-    mend() {
+    heal() {
       cuts = [];
       slowness.clear();
       losses.clear();
     },
     between: (from, to) => ({
       cut: cuts.some(
-        (cut) => isUnheard(cut, from, to) || (!cut.oneWay && isUnheard(cut, to, from)),
+        (cut) => isBlocked(cut, from, to) || (!cut.oneWay && isBlocked(cut, to, from)),
       ),
       loss: Math.max(losses.get(from) ?? 0, losses.get(to) ?? 0),
       ...slower(slowness.get(from) ?? openLink, slowness.get(to) ?? openLink),
@@ -60,7 +60,7 @@ export function createLinkFaults(): LinkFaults {
     marksOn(number) {
       const [delayMs, loss] = [slowness.get(number)?.delayMs ?? 0, losses.get(number) ?? 0];
       return [
-        ...cuts.filter(({ numbers }) => numbers.includes(number)).map(markOf),
+        ...cuts.filter(({ numbers }) => numbers.includes(number)).map(toLabel),
         ...(delayMs > 0 ? [{ text: `links ${delayMs} ms slower`, hampers: false }] : []),
         ...(loss > 0 ? [{ text: `links lose ${Math.round(loss * 100)} %`, hampers: false }] : []),
       ];
@@ -69,11 +69,11 @@ export function createLinkFaults(): LinkFaults {
 }
 
 /** Whether the second node no longer hears the first one. */
-function isUnheard({ numbers, from: others }: Partition, from: number, to: number): boolean {
+function isBlocked({ numbers, from: others }: Partition, from: number, to: number): boolean {
   return numbers.includes(from) && (others?.includes(to) ?? !numbers.includes(to));
 }
 
-function markOf({ oneWay, from }: Partition): Mark {
+function toLabel({ oneWay, from }: Partition): FaultLabel {
   const { text, hampers } = oneWay ? unheardMark : cutOffMark;
   if (from === undefined) return { text, hampers };
   return { text: `${text} ${oneWay ? "by" : "from"} ${from.map(nodeName).join(", ")}`, hampers };

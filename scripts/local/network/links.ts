@@ -10,21 +10,21 @@ import { nodeName } from "../../target/addresses.ts";
 import { host, nodePortsOf } from "../../target/ports.ts";
 import type { ClusterRecord } from "../../target/record.ts";
 import { cloneName } from "../control/faults.ts";
-import type { Mark } from "../control/words.ts";
+import type { FaultLabel } from "../control/words.ts";
 import { createLinkFaults, type LinkFaults } from "./linkFaults.ts";
-import { ownerOf } from "./owner.ts";
+import { findSocketOwner } from "./owner.ts";
 import { startPeerProxy } from "./peerProxy.ts";
 
 export type Links = {
   /** Puts the node behind the proxy, from its start on. */
   adapt(number: number, command: Command): Command;
-  change(how: (faults: LinkFaults) => void): void;
+  change(mutate: (faults: LinkFaults) => void): void;
   /** Ends every connection between these nodes and all others. */
   reset(numbers: readonly number[]): void;
   /** Called before one node's bytes are handed to the other. Returns a function that ends this. */
   onDelivery(from: number, to: number, listener: () => void): () => void;
-  mend(): void;
-  marksOn(number: number): readonly Mark[];
+  heal(): void;
+  marksOn(number: number): readonly FaultLabel[];
   close(): Promise<void>;
 };
 
@@ -34,36 +34,36 @@ const behindOffset = 100;
 const cloneOffset = 200;
 
 /**
- * @param recordNow returns the cluster's record, from the first node's start on
- * @param complain called if the proxy cannot listen
+ * @param getRecord returns the cluster's record, from the first node's start on
+ * @param onError called if the proxy cannot listen
  */
 export async function openLinks(
-  recordNow: () => ClusterRecord,
-  complain: (number: number, error: unknown) => void,
+  getRecord: () => ClusterRecord,
+  onError: (number: number, error: unknown) => void,
 ): Promise<Links> {
-  const inPath = new Set<number>();
+  const proxied = new Set<number>();
   const faults = createLinkFaults();
   let turn = 0;
   const proxy = await startPeerProxy({
     host,
     count: 0,
     listensAt,
-    dialler: (ports) => diallerOf(ports, recordNow()),
+    dialler: (ports) => findDialler(ports, getRecord()),
   });
 
   /** Every second connection to a node with a clone reaches the clone. */
   function listensAt(number: number): number {
-    const { basePort, processes } = recordNow();
+    const { basePort, processes } = getRecord();
     const { peer } = nodePortsOf(basePort, number);
     const hasClone = processes.some(({ name }) => name === cloneName(number));
     turn += 1;
     return hasClone && turn % 2 === 0 ? clonePeerPort(basePort, number) : peer + behindOffset;
   }
 
-  function change(how: (faults: LinkFaults) => void): void {
-    how(faults);
-    for (const from of inPath) {
-      for (const to of inPath) {
+  function change(mutate: (faults: LinkFaults) => void): void {
+    mutate(faults);
+    for (const from of proxied) {
+      for (const to of proxied) {
         proxy.link(from, to).set(faults.between(from, to));
       }
     }
@@ -71,21 +71,21 @@ export async function openLinks(
 
   return {
     adapt(number, command) {
-      const port = nodePortsOf(recordNow().basePort, number).peer;
-      if (!inPath.has(number)) {
-        inPath.add(number);
+      const port = nodePortsOf(getRecord().basePort, number).peer;
+      if (!proxied.has(number)) {
+        proxied.add(number);
         // Only now has the launcher checked that the port is free.
-        proxy.open(number, port).catch((error: unknown) => complain(number, error));
+        proxy.open(number, port).catch((error: unknown) => onError(number, error));
         change(() => undefined);
       }
       return { ...command, env: { ...command.env, PEER_PORT: String(port + behindOffset) } };
     },
     change,
     reset(numbers) {
-      for (const a of numbers) for (const b of inPath) proxy.reset(a, b);
+      for (const a of numbers) for (const b of proxied) proxy.reset(a, b);
     },
     onDelivery: (from, to, listener) => proxy.link(from, to).onDelivery(listener),
-    mend: () => change((each) => each.mend()),
+    heal: () => change((each) => each.heal()),
     marksOn: faults.marksOn,
     close: () => proxy.close(),
   };
@@ -96,7 +96,7 @@ export function clonePeerPort(basePort: number, number: number): number {
 }
 
 /** Uses the record: nobody can ask the supervisor before the cluster has started. */
-function diallerOf(
+function findDialler(
   ports: { readonly local: number; readonly remote: number },
   { nodes, processes }: ClusterRecord,
 ): number | null {
@@ -106,6 +106,6 @@ function diallerOf(
     const own = processes.filter(({ name }) => names.includes(name));
     for (const { pid } of own) numbers.set(pid, number);
   }
-  const pid = ownerOf(ports, numbers.keys());
+  const pid = findSocketOwner(ports, numbers.keys());
   return pid === null ? null : (numbers.get(pid) ?? null);
 }

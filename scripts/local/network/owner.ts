@@ -6,49 +6,50 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
-export const ownersAreKnown = process.platform === "linux";
+export const canFindSocketOwners = process.platform === "linux";
 
 /**
  * @param ports the connection's ports, as its owner sees them
  * @param pids processes whose descriptors are searched
  * @returns `null` if none of them holds it, or it is gone already
  */
-export function ownerOf(
+export function findSocketOwner(
   ports: { readonly local: number; readonly remote: number },
   pids: Iterable<number>,
 ): number | null {
-  const inode = inodeOf(ports);
+  const inode = findInode(ports);
   if (inode === null) return null;
-  const wanted = `socket:[${inode}]`;
-  for (const pid of pids) if (holds(pid, wanted)) return pid;
+  const socketLink = `socket:[${inode}]`;
+  for (const pid of pids) if (holds(pid, socketLink)) return pid;
   return null;
 }
 
-function inodeOf({ local, remote }: { local: number; remote: number }): string | null {
+function findInode({ local, remote }: { local: number; remote: number }): string | null {
   for (const table of ["/proc/net/tcp", "/proc/net/tcp6"]) {
     for (const line of readOrEmpty(table).split("\n").slice(1)) {
       const fields = line.trim().split(/\s+/);
-      if (portIn(fields[1]) === local && portIn(fields[2]) === remote) return fields[9] ?? null;
+      if (parsePort(fields[1]) === local && parsePort(fields[2]) === remote)
+        return fields[9] ?? null;
     }
   }
   return null;
 }
 
 /** @param address such as `0100007F:1F90` */
-function portIn(address: string | undefined): number {
+function parsePort(address: string | undefined): number {
   return Number.parseInt(address?.split(":")[1] ?? "", 16);
 }
 
-function holds(pid: number, wanted: string): boolean {
+function holds(pid: number, socketLink: string): boolean {
   try {
     const folder = `/proc/${pid}/fd`;
-    return readdirSync(folder).some((name) => linkIn(`${folder}/${name}`) === wanted);
+    return readdirSync(folder).some((name) => readLinkOrNull(`${folder}/${name}`) === socketLink);
   } catch {
     return false;
   }
 }
 
-function linkIn(path: string): string | null {
+function readLinkOrNull(path: string): string | null {
   try {
     return readlinkSync(path);
   } catch {

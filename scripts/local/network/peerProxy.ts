@@ -51,7 +51,7 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
     socket.on("error", () => undefined);
     const ports = { local: socket.remotePort ?? 0, remote: socket.localPort ?? 0 };
     const from = options.dialler(ports);
-    // A caller that is no node, or is gone by now, has no link.
+    // A caller that is not a node, or is gone by now, has no link.
     if (from === null) {
       socket.destroy();
       return;
@@ -91,7 +91,7 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
     },
     async close() {
       for (const { ends } of connections) for (const end of ends) end.destroy();
-      await Promise.all(servers.map(closed));
+      await Promise.all(servers.map(closeServer));
     },
   };
 }
@@ -103,7 +103,7 @@ export async function listen(server: Server, host: string, port = 0): Promise<nu
   return typeof address === "object" && address !== null ? address.port : 0;
 }
 
-async function closed(server: Server): Promise<void> {
+async function closeServer(server: Server): Promise<void> {
   const done = once(server, "close");
   server.close();
   await done;

@@ -8,21 +8,21 @@ import type { Socket } from "node:net";
 import { type Link, stallMs } from "./link.ts";
 
 /** Bytes, or how the sending side ended: in order, or because its process ended. */
-type Word = Buffer | "end" | "gone";
-type Piece = { readonly word: Word; readonly dueMs: number };
+type ChunkOrClose = Buffer | "end" | "gone";
+type QueuedItem = { readonly chunk: ChunkOrClose; readonly dueMs: number };
 
 /** Maximum of waiting bytes. Beyond it the sender's own buffers fill, as with any slow receiver. */
 const waitingBytesMax = 256 * 1024;
 
 export function pipe(from: Socket, to: Socket, link: Link): void {
-  const queue: Piece[] = [];
+  const queue: QueuedItem[] = [];
   let waitingBytes = 0;
   let [dueMs, freeMs] = [0, 0];
   let timer: NodeJS.Timeout | null = null;
 
-  function enqueue(word: Word): void {
-    dueMs = Math.max(dueMs, arrivalMs(typeof word === "string" ? 0 : word.length));
-    queue.push({ word, dueMs });
+  function enqueue(chunk: ChunkOrClose): void {
+    dueMs = Math.max(dueMs, arrivalMs(typeof chunk === "string" ? 0 : chunk.length));
+    queue.push({ chunk, dueMs });
     release();
   }
 
@@ -46,17 +46,17 @@ export function pipe(from: Socket, to: Socket, link: Link): void {
         return;
       }
       queue.shift();
-      deliver(next.word);
+      deliver(next.chunk);
     }
   }
 
-  function deliver(word: Word): void {
-    if (word === "gone") to.destroy();
-    else if (word === "end") to.end();
+  function deliver(chunk: ChunkOrClose): void {
+    if (chunk === "gone") to.destroy();
+    else if (chunk === "end") to.end();
     else {
-      waitingBytes -= word.length;
-      link.delivering(word.length);
-      if (!to.destroyed && !to.write(word)) from.pause();
+      waitingBytes -= chunk.length;
+      link.delivering(chunk.length);
+      if (!to.destroyed && !to.write(chunk)) from.pause();
       else if (waitingBytes < waitingBytesMax) from.resume();
     }
   }
@@ -69,9 +69,9 @@ export function pipe(from: Socket, to: Socket, link: Link): void {
   to.on("drain", () => from.resume());
   from.on("end", () => enqueue("end"));
   from.on("close", () => enqueue("gone"));
-  const forget = link.onChange(release);
+  const unsubscribe = link.onChange(release);
   to.on("close", () => {
-    forget();
+    unsubscribe();
     if (timer !== null) clearTimeout(timer);
     queue.length = 0;
   });

@@ -1,13 +1,13 @@
-/** A proxy between nodes and chain: it passes calls on, or is away, slow, or lies to a node. */
+/** A proxy between nodes and chain. For each node it forwards calls, or is unreachable, is slow, or lies. */
 import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
 import { z } from "zod";
 import { listen } from "./peerProxy.ts";
 
 export type RpcCall = { readonly method: string; readonly params: readonly unknown[] };
-/** Turns the JSON text of the true answer into the false one. */
+/** Turns the JSON text of the true response into the false one. */
 export type Lie = (call: RpcCall, truth: string) => string;
-/** Returns the answer's JSON text, changed or replaced. With `null` the call is never answered. */
-export type Tamper = (call: RpcCall, answer: () => Promise<string>) => Promise<string | null>;
+/** Returns the response's JSON text, changed or replaced. With `null` the call is never answered. */
+export type Tamper = (call: RpcCall, response: () => Promise<string>) => Promise<string | null>;
 export type RpcMode =
   | { readonly kind: "true" }
   /** Connections end at once. */
@@ -19,14 +19,14 @@ export type RpcMode =
   | { readonly kind: "lies"; readonly lie: Lie };
 
 export type RpcProxy = {
-  urlOf(node: number): string;
+  nodeUrl(node: number): string;
   /** Applies from now on. */
   set(node: number, mode: RpcMode): void;
   close(): Promise<void>;
 };
 
 const callSchema = z.object({ method: z.string(), params: z.array(z.unknown()) });
-const toldTruth: RpcMode = { kind: "true" };
+const passThrough: RpcMode = { kind: "true" };
 
 export async function startRpcProxy(options: {
   readonly host: string;
@@ -37,38 +37,43 @@ export async function startRpcProxy(options: {
   const modes = new Map<number, RpcMode>();
   // A chain that was restarted closes kept connections, which must not look like one more fault.
   const agent = new Agent({ keepAlive: false });
-  const server = createServer((incoming, answer) => {
+  const server = createServer((incoming, response) => {
     const node = Number(incoming.url?.slice(1));
-    serve(incoming, answer, modes.get(node) ?? toldTruth).catch(() => answer.destroy());
+    serve(incoming, response, modes.get(node) ?? passThrough).catch(() => response.destroy());
   });
 
-  async function serve(incoming: IncomingMessage, answer: ServerResponse, mode: RpcMode) {
-    const body = await textOf(incoming);
-    if (mode.kind === "away") answer.destroy();
+  async function serve(incoming: IncomingMessage, response: ServerResponse, mode: RpcMode) {
+    const body = await readBody(incoming);
+    if (mode.kind === "away") response.destroy();
     if (mode.kind === "away" || mode.kind === "hangs") return;
-    const shown = await answerTo(body, mode);
-    if (shown === null) return;
-    const send = () => answer.writeHead(200, { "content-type": "application/json" }).end(shown);
+    const responseText = await buildResponse(body, mode);
+    if (responseText === null) return;
+    const send = () =>
+      response.writeHead(200, { "content-type": "application/json" }).end(responseText);
     if (mode.kind === "slow") setTimeout(send, mode.ms);
     else send();
   }
 
-  async function answerTo(body: string, mode: RpcMode): Promise<string | null> {
+  async function buildResponse(body: string, mode: RpcMode): Promise<string | null> {
     const call = () => callSchema.parse(JSON.parse(body));
-    if (mode.kind === "provider") return await mode.tamper(call(), () => passOn(body));
-    const truth = await passOn(body);
+    if (mode.kind === "provider") return await mode.tamper(call(), () => forward(body));
+    const truth = await forward(body);
     return mode.kind === "lies" ? mode.lie(call(), truth) : truth;
   }
 
-  function passOn(body: string): Promise<string> {
+  function forward(body: string): Promise<string> {
     const headers = {
       "content-type": "application/json",
       "content-length": Buffer.byteLength(body),
     };
     return new Promise((resolve, reject) => {
-      const outgoing = request(options.upstream, { method: "POST", agent, headers }, (answered) => {
-        textOf(answered).then(resolve, reject);
-      });
+      const outgoing = request(
+        options.upstream,
+        { method: "POST", agent, headers },
+        (upstreamResponse) => {
+          readBody(upstreamResponse).then(resolve, reject);
+        },
+      );
       outgoing.on("error", reject);
       outgoing.end(body);
     });
@@ -76,7 +81,7 @@ export async function startRpcProxy(options: {
 
   const port = await listen(server, host);
   return {
-    urlOf: (node) => `http://${host}:${port}/${node}`,
+    nodeUrl: (node) => `http://${host}:${port}/${node}`,
     set: (node, mode) => void modes.set(node, mode),
     close() {
       agent.destroy();
@@ -86,7 +91,7 @@ export async function startRpcProxy(options: {
   };
 }
 
-async function textOf(message: IncomingMessage): Promise<string> {
+async function readBody(message: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   for await (const chunk of message as AsyncIterable<Buffer>) chunks.push(chunk);
   return Buffer.concat(chunks).toString("utf8");

@@ -1,10 +1,10 @@
 /** Adds to our responses the field names and formats that VeriFrame and Fog Compute clients read. */
 import { inBothCases } from "../../../node/src/http/routes/snakeCaseAnswers.ts";
 import type { ChainEvent } from "../../../node/src/services/events/tables.ts";
-import type { viewOf } from "../../../node/src/services/jobs/views.ts";
+import type { toJobView } from "../../../node/src/services/jobs/views.ts";
 import type { Worker } from "../../../node/src/services/market/workers.ts";
 
-type Job = ReturnType<typeof viewOf>;
+type Job = ReturnType<typeof toJobView>;
 
 /** Other paths return users' files or user-defined field names, which must not be converted. */
 export const isLegacyPath = (path: string): boolean =>

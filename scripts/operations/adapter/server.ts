@@ -15,7 +15,7 @@ import { WebSocket, WebSocketServer } from "ws";
 import { CallError, RefusedError } from "../../../node/client/errors.ts";
 import { readBody } from "../../../node/src/http/message/body.ts";
 import { JsonError, parseSteps } from "../../../node/src/http/message/parse.ts";
-import { answerProblem, RequestError } from "../../../node/src/http/message/problem.ts";
+import { problemResponse, RequestError } from "../../../node/src/http/message/problem.ts";
 import { inBothCases } from "../../../node/src/http/routes/snakeCaseAnswers.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
@@ -128,7 +128,7 @@ function parseBody(body: string): Fields {
 /** Those clients read `detail`, and only in `application/json`. */
 function toErrorResponse(error: Error): Response {
   if (error instanceof RequestError) {
-    const { status, body } = answerProblem(error);
+    const { status, body } = problemResponse(error);
     return Response.json(JSON.parse(body), { status });
   }
   const isInvalid = error instanceof UsageError || error instanceof JsonError;

@@ -1,6 +1,6 @@
 /** Translates each write of a VeriFrame or Fog Compute client into signed calls. The adapter signs nothing else. */
 import type { z } from "zod";
-import type { viewOf } from "../../../node/src/services/jobs/views.ts";
+import type { toJobView } from "../../../node/src/services/jobs/views.ts";
 import { type JobContext, postFunded } from "../jobs/post.ts";
 import type { Market } from "../worker/market.ts";
 import * as fields from "./fields.ts";
@@ -26,7 +26,7 @@ type Adapter = {
   readonly payments: Pick<Payments, "once">;
   readonly say: (sentence: string) => void;
 };
-type Job = ReturnType<typeof viewOf>;
+type Job = ReturnType<typeof toJobView>;
 
 /** For jobs without a deadline. The slowest tier begins within a day. */
 const dueSeconds = 2 * 86_400;

@@ -5,7 +5,7 @@
 import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
-import { guestAgent } from "../../../node/src/tee/own/agent.ts";
+import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import type { OwnOptions } from "./options.ts";
 
 /** Databases keep their passwords, so this must never change. No key of a node has a path that begins like it. */
@@ -18,7 +18,7 @@ export async function writeSecrets({
   secretsDir,
 }: Omit<OwnOptions, "nodePort">): Promise<void> {
   for (const name of secrets) {
-    const { key } = await guestAgent(agent).key(`${pathPrefix}${name}`, "secret");
+    const { key } = await createGuestAgent(agent).key(`${pathPrefix}${name}`, "secret");
     await makeFolder(secretsDir);
     // Programs of any user wait for the file, and must not find half of it.
     const file = join(secretsDir, name);

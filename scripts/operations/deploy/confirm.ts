@@ -1,7 +1,7 @@
 /** Asks the user before money is spent. */
 import { createInterface } from "node:readline";
 import { UsageError } from "../../lib/command.ts";
-import { screen } from "../../lib/terminal.ts";
+import { humanStream } from "../../lib/terminal.ts";
 
 /**
  * @param option the option that agrees beforehand
@@ -14,7 +14,7 @@ export async function confirm(
   if (!process.stdin.isTTY) {
     throw new UsageError(`cannot ask without a terminal: expected ${option}`);
   }
-  const terminal = createInterface({ input: process.stdin, output: screen() });
+  const terminal = createInterface({ input: process.stdin, output: humanStream() });
   const answer = await new Promise<string>((resolve) => {
     // Ctrl-C and Ctrl-D close it without an answer.
     terminal.once("close", () => resolve(""));

@@ -1,7 +1,7 @@
 /** Sends transactions after the user has agreed to them. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { say } from "../../lib/terminal.ts";
+import { printLine } from "../../lib/terminal.ts";
 import { confirm } from "./confirm.ts";
 import type { Step } from "./planTypes.ts";
 import { formatPlan, stepsToJson } from "./report.ts";
@@ -22,11 +22,11 @@ export async function confirmAndSend(
   about: object,
 ): Promise<Result> {
   const document = { ...about, missing: stepsToJson(steps, price) };
-  say(formatPlan(steps, price, "To be sent"));
+  printLine(formatPlan(steps, price, "To be sent"));
   const own = filterSendable(steps, signer);
   if (own.length > 0 && !yes && !(await confirm(`Send ${own.length} of these?`))) {
     return { exitCode: exitCodes.notDone, document, text: "Nothing was sent." };
   }
-  const left = await sendSteps(rpc, steps, { signer, tell: say });
+  const left = await sendSteps(rpc, steps, { signer, tell: printLine });
   return { exitCode: left.length === 0 ? exitCodes.done : exitCodes.notDone, document };
 }

@@ -6,11 +6,11 @@ import { spawn } from "node:child_process";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { deployDevelopmentKms } from "../../contracts/kms.ts";
 import type { Result } from "../../lib/command.ts";
-import { fetchedFoundryProgram } from "../../lib/foundry.ts";
+import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { formatFollowUpOptions } from "../governance/followUpOptions.ts";
@@ -35,7 +35,7 @@ export async function rehearse(
   const isOwn = options.rpc === "";
   const chain = isOwn ? await startChain() : { url: options.rpc, stop: () => undefined };
   try {
-    const rpc = rpcEndpoint(chain.url, 0, rpcTimeoutMs);
+    const rpc = createRpcEndpoint(chain.url, 0, rpcTimeoutMs);
     const kms = await deployDevelopmentKms(rpc, options.osImage);
     const operator = (await viemAt(rpc).getAddresses())[1]?.toLowerCase();
     const { account: _, keystore: __, ...rest } = options;
@@ -82,7 +82,7 @@ type ContinueOptions = Pick<DeployOptions, "dir" | "record" | "rpc"> & {
 
 async function startChain(): Promise<{ readonly url: string; readonly stop: () => void }> {
   const args = ["--host", "127.0.0.1", "--port", "0", "--chain-id", `${chainId}`];
-  const program = await fetchedFoundryProgram("anvil");
+  const program = await findOrFetchFoundryProgram("anvil");
   const anvil = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
   for await (const line of createInterface(anvil.stdout)) {
     const [, hostAndPort] = /^Listening on (\S+)/.exec(line) ?? [];

@@ -1,7 +1,7 @@
 /** The members of a running cluster, and what they run. */
 import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { evidenceOf } from "../../../node/src/tee/verifyBoot.ts";
+import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
 import { membershipReader, type RegisteredNode } from "../../contracts/membership.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { createNodeClient } from "../verify/node.ts";
@@ -39,7 +39,7 @@ export async function fetchMeasurements({
   );
   if (response.kind === "none") return { unknown: `${endpoint} ${response.reason}` };
   try {
-    const { pck, log } = evidenceOf(response.value);
+    const { pck, log } = parseEvidence(response.value);
     const { composeHash, osImageHash } = log.facts;
     return {
       composeHash: `0x${composeHash ?? ""}`,

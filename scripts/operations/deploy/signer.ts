@@ -9,8 +9,8 @@ import { text } from "node:stream/consumers";
 import type { Account, Hex, TransactionSerializable, TypedDataDefinition } from "viem";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
-import { fetchedFoundryProgram } from "../../lib/foundry.ts";
-import { receiptOf, viemAt } from "../../lib/viem.ts";
+import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
+import { viemAt, waitForReceipt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./planTypes.ts";
 import { describeTransactionError } from "./refusal.ts";
@@ -76,7 +76,7 @@ export async function openSigner(
       const bid = { gas, nonce, maxFeePerGas: priceMax };
       const hash = await viem.sendTransaction({ ...call, ...bid, account, chain: null });
       nonce += 1;
-      const receipt = await receiptOf(rpc, hash, minedMsMax);
+      const receipt = await waitForReceipt(rpc, hash, minedMsMax);
       if (receipt === null) {
         throw new Error(`the transaction ${hash} is not mined yet: run this again once it is`);
       }
@@ -190,7 +190,7 @@ function walletArguments(options: SignerOptions): readonly string[] | null {
 export async function cast(args: readonly string[]): Promise<string> {
   const own = Object.entries(process.env).filter(([name]) => !/^(ETH|CAST)_/.test(name));
   const env = Object.fromEntries(own);
-  const program = await fetchedFoundryProgram("cast");
+  const program = await findOrFetchFoundryProgram("cast");
   const child = spawn(program, args, { env, stdio: ["inherit", "pipe", "pipe"] });
   const ended = new Promise<number | null>((resolve, reject) => {
     child.once("error", reject);

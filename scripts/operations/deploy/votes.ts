@@ -67,7 +67,7 @@ export function splitStepsBySender(voter: Voter, steps: readonly Step[]): StepsB
   const proposal = [
     `Votes own the contract: ${forVotes.map(({ what }) => what).join("; ")}. Propose it:`,
     `  ${formatProposeCommand(forVotes, formatVoterOptions(voter, votes.governance))}`,
-    "Once that is voted for and carried out, run this again: it goes on from there.",
+    "Once that proposal has passed and is executed, run this again: it goes on from there.",
   ];
   return { forVotes, others: steps.filter((step) => !forVotes.includes(step)), proposal };
 }

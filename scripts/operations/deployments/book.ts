@@ -2,7 +2,7 @@
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
 import { deploymentBookCreation, findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { membershipReader } from "../../contracts/membership.ts";
-import { becomes } from "../../lib/wait.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import { createContract } from "../jobs/create.ts";
 import { openJobs } from "../jobs/open.ts";
 import type { Market } from "../worker/market.ts";
@@ -55,5 +55,5 @@ async function unfollowUnusedBook(market: Pick<Market, "ask">, book: string): Pr
   const running = await market.ask<readonly { readonly by: unknown }[]>("GET /api/v1/deployments");
   if (running.some(({ by }) => by === "contract")) return;
   await market.ask("DELETE /api/v1/events/sources/:name", { params });
-  await becomes(async () => (await followed()) === null, forgottenWithinMs);
+  await pollUntil(async () => (await followed()) === null, forgottenWithinMs);
 }

@@ -1,9 +1,9 @@
 /** Checks the chain's endpoints: each by itself, and whether they agree. */
 import { readBlock, readNewestBlock } from "../../../node/src/chain/contract/contractReader.ts";
-import { answerAs, type Endpoint, hexNumber } from "../../../node/src/chain/endpoints/rpc.ts";
+import { type Endpoint, hexNumber, parseResult } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Block } from "../../../node/src/runtime/ports.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { patient } from "../../lib/patientEndpoint.ts";
+import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
 import { type Diagnosis, doubtful, failure, well } from "./diagnosis.ts";
 
 /** Calls that a node may make within a second or two, when it loses its leader. */
@@ -44,11 +44,11 @@ async function checkEndpoint(
   bare: Endpoint,
   rateLimitWaitMs: number,
 ): Promise<{ readonly seen: EndpointView | null; readonly diagnosis: Diagnosis }> {
-  const endpoint = patient(bare, rateLimitWaitMs);
+  const endpoint = withRateLimitRetries(bare, rateLimitWaitMs);
   const { name } = endpoint;
   try {
     const startedMs = performance.now();
-    const chainId = answerAs(hexNumber, await endpoint.call("eth_chainId", []), "eth_chainId");
+    const chainId = parseResult(hexNumber, await endpoint.call("eth_chainId", []), "eth_chainId");
     const ms = Math.round(performance.now() - startedMs);
     const newest = await readNewestBlock(endpoint);
     const seen = { endpoint, chainId, newest };

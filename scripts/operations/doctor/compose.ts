@@ -2,7 +2,7 @@
 
 import { nodeName } from "../../target/addresses.ts";
 import type { ComposeCluster } from "../../target/cluster.ts";
-import { labels, type Parts, partsOf } from "../../target/docker/parts.ts";
+import { type ClusterContainers, findContainers, labels } from "../../target/docker/parts.ts";
 import { catchAsFailure, type Diagnosis, failure, well } from "./diagnosis.ts";
 import { checkLocalContract } from "./local.ts";
 import { checkClientEndpoint } from "./members.ts";
@@ -11,7 +11,7 @@ export async function checkCompose(
   { project, openChain, readContract }: ComposeCluster,
   timeoutMs: number,
 ): Promise<readonly Diagnosis[]> {
-  const parts = await partsOf(project);
+  const parts = await findContainers(project);
   const seeLogs = (service: string) => `see \`docker compose logs ${service}\``;
   const contract = readContract().then((address) =>
     checkLocalContract(openChain(timeoutMs), address),
@@ -27,7 +27,10 @@ export async function checkCompose(
   return [checkContainers(project, parts), ...(await Promise.all(checks)).flat()];
 }
 
-function checkContainers(project: string, { chain, simulator, nodes }: Parts): Diagnosis {
+function checkContainers(
+  project: string,
+  { chain, simulator, nodes }: ClusterContainers,
+): Diagnosis {
   const down = [chain, simulator, ...nodes]
     .filter(({ status }) => status !== "running")
     .map((part) => `${part.labels[labels.service]} (${part.status})`);

@@ -1,11 +1,11 @@
 /** Checks the cluster that `start` runs on this machine. */
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { isRunning } from "../../lib/identity.ts";
-import { nodeName, nodeUrl, rpcUrlOf } from "../../target/addresses.ts";
+import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
 import type { Layout } from "../../target/layout.ts";
 import type { ClusterRecord } from "../../target/record.ts";
-import { recordOfRunning } from "../../target/runningCluster.ts";
+import { requireRunningRecord } from "../../target/runningCluster.ts";
 import { openContract } from "../verify/contract.ts";
 import { catchAsFailure, type Diagnosis, failure, well } from "./diagnosis.ts";
 import { checkEngine } from "./machine.ts";
@@ -17,12 +17,12 @@ export async function checkLocalCluster(
 ): Promise<readonly Diagnosis[]> {
   let record: ClusterRecord;
   try {
-    record = recordOfRunning(layout);
+    record = requireRunningRecord(layout);
   } catch (error) {
     return [failure("local cluster", reasonOf(error), `its logs are in ${layout.logDir}`)];
   }
   const { basePort, deployment, dockerSocket, nodes } = record;
-  const rpc = rpcEndpoint(rpcUrlOf(basePort), 0, timeoutMs);
+  const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, timeoutMs);
   const contract = deployment?.contract.toLowerCase();
   const checks = [
     contract === undefined

@@ -1,7 +1,7 @@
 /** Checks what a node needs besides the chain: collateral for quotes, a CVM's guest agent, and a container engine. */
 import type { Config } from "../../../node/src/config/config.ts";
 import { findWorkloadHost } from "../../../node/src/services/deployments/member/findWorkloadHost.ts";
-import { guestAgent } from "../../../node/src/tee/own/agent.ts";
+import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { get } from "../../target/request.ts";
 import type { Address } from "../deploy/deployment.ts";
@@ -43,7 +43,7 @@ export async function checkGuestAgent(
   endpoint: string | undefined,
   contract: Address,
 ): Promise<readonly Diagnosis[]> {
-  const { appId, instanceId, composeHash } = await guestAgent(endpoint).info();
+  const { appId, instanceId, composeHash } = await createGuestAgent(endpoint).info();
   const summary = `instance ${instanceId}, compose hash ${composeHash}`;
   if (`0x${appId}` === contract) return [well("guest agent", summary)];
   const remedy = `deploy the CVM with the app id ${contract.slice(2)}`;

@@ -10,7 +10,7 @@ import {
   clusterStakingAbi,
   clusterTokenAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
-import { contractCaller } from "../../../node/src/chain/contract/anyContract.ts";
+import { createContractCaller } from "../../../node/src/chain/contract/anyContract.ts";
 import { ballotToSign, domainFields } from "../../../node/src/services/governance/ballot.ts";
 import { uint256 } from "../../../node/src/services/governance/toSign.ts";
 import {
@@ -127,7 +127,10 @@ async function verifyBallotSignature(
   const typed: TypedData.encode.Value = ballotToSign(vote, vote);
   const hash = TypedData.getSignPayload(typed);
   if (await hasCode(rpc, address)) {
-    return await verifyContractSignature({ address, hash, signature }, contractCaller([rpc], 1));
+    return await verifyContractSignature(
+      { address, hash, signature },
+      createContractCaller([rpc], 1),
+    );
   }
   return recoverHashSigner(hash, signature) === address ? normalizeSignature(signature) : null;
 }

@@ -1,7 +1,7 @@
 /** `carry --wait`: waits for the vote, then queues and executes the proposal, each step when it is due. */
 import { setTimeout as delay } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { mention } from "../../lib/terminal.ts";
+import { printProgress } from "../../lib/terminal.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import type { Phase } from "./phases.ts";
 import { readPhase } from "./proposals.ts";
@@ -52,7 +52,7 @@ async function waitUntilDue(
     if (left <= 0) return phase;
     const what = phase === "queued" ? "its delay" : "the end of its vote";
     if (what !== awaited) {
-      mention(`Waiting for ${what}, in ${formatDuration(left)}.`);
+      printProgress(`Waiting for ${what}, in ${formatDuration(left)}.`);
       [awaited, untilMs] = [what, performance.now() + (left + lateSecondsMax) * 1_000];
     }
     if (performance.now() > untilMs)

@@ -7,9 +7,9 @@ import type { events } from "../../../node/src/services/events/index.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { mention } from "../../lib/terminal.ts";
+import { printProgress } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { becomes } from "../../lib/wait.ts";
+import { pollUntil } from "../../lib/wait.ts";
 import { domainAt, openClient } from "../../target/client.ts";
 import { findChain, findMembers } from "../../target/find.ts";
 import { confirm } from "../deploy/confirm.ts";
@@ -105,7 +105,7 @@ async function fetchSource(name: string, call: Call) {
 async function removeSource(name: Source, call: Call): Promise<void> {
   // A source that an earlier run removed may still be being deleted.
   await call("DELETE /api/v1/events/sources/:name", { params: { name } }).catch(nullIfUnknown);
-  if (await becomes(async () => (await fetchSource(name, call)) === null, forgottenWithinMs))
+  if (await pollUntil(async () => (await fetchSource(name, call)) === null, forgottenWithinMs))
     return;
   throw new Error(`members are still deleting the events of ${name}: run this again in a minute`);
 }
@@ -117,9 +117,9 @@ function nullIfUnknown(error: unknown): null {
 
 /** Each of the two contracts has an event from its creation on. */
 async function requireFollowed(governance: string, call: Call): Promise<void> {
-  mention("Waiting for members to read the contracts' past events.");
+  printProgress("Waiting for members to read the contracts' past events.");
   let read = 0;
-  const isFollowed = await becomes(async () => {
+  const isFollowed = await pollUntil(async () => {
     const { sources: known } = await call("GET /api/v1/events/summary/stats");
     const { clustertoken: token, clusterparams: params } = known;
     read = Math.max(0, token?.block ?? 0);

@@ -2,9 +2,9 @@
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { revertText } from "../../../node/src/chain/errors.ts";
-import { addressOf } from "../../../node/src/services/signed.ts";
+import { signerAddress } from "../../../node/src/services/signed.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { receiptOf, viemAt } from "../../lib/viem.ts";
+import { viemAt, waitForReceipt } from "../../lib/viem.ts";
 
 type HexText = `0x${string}`;
 export type OutgoingTransaction = {
@@ -30,7 +30,7 @@ const minedMsMax = 120_000;
 const trialWei = 10n ** 19n;
 
 export function createAccount(privateKey: string, rpc: Endpoint): Account {
-  const address = addressOf(privateKey) as HexText;
+  const address = signerAddress(privateKey) as HexText;
   const viem = viemAt(rpc);
   return {
     address,
@@ -63,7 +63,7 @@ async function waitUntilMined(
   purpose: string,
   hash: HexText,
 ): Promise<MinedTransaction> {
-  const receipt = await receiptOf(rpc, hash, minedMsMax);
+  const receipt = await waitForReceipt(rpc, hash, minedMsMax);
   if (receipt?.status === "success") return receipt;
   if (receipt !== null) throw new Error(`cannot ${purpose}: ${hash} was mined, and reverted`);
   throw new Error(`the transaction to ${purpose} has no result yet: ${hash} is not mined yet`);

@@ -3,8 +3,8 @@ import { randomBytes } from "node:crypto";
 import { RefusedError } from "../../../node/client/errors.ts";
 import { findJobAddresses } from "../../contracts/jobBook.ts";
 import { readVersion } from "../../contracts/version.ts";
-import { keyIn } from "../../lib/key.ts";
-import { say } from "../../lib/terminal.ts";
+import { loadOrCreateKey } from "../../lib/key.ts";
+import { printLine } from "../../lib/terminal.ts";
 import { findChain, findMembers } from "../../target/find.ts";
 import type { ClusterOptions } from "../../target/options.ts";
 import { createContentClient } from "../worker/content.ts";
@@ -38,7 +38,7 @@ async function openWith(where: Place, members: readonly string[], privateKey: st
 export async function openToSign(where: Where) {
   // No key is made if no local cluster runs.
   const members = await findMembers(where);
-  const privateKey = await keyIn(where.key);
+  const privateKey = await loadOrCreateKey(where.key);
   return { ...(await openWith(where, members, privateKey)), privateKey };
 }
 
@@ -46,7 +46,7 @@ export async function openJobs(where: Where) {
   const { market, rpc, content, privateKey } = await openToSign(where);
   const account = createAccount(privateKey, rpc);
   if (await fundOnDevelopmentChain(account, rpc))
-    say(`a development chain: ${account.address} got 10 ether`);
+    printLine(`a development chain: ${account.address} got 10 ether`);
   const book =
     (await bookFollowedBy(market)) ?? (await findJobAddresses(rpc, market.contract)).jobBook;
   await readVersion(rpc, book, "JobBook");

@@ -10,7 +10,7 @@ import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { computeCid } from "../../../node/src/services/content/cid.ts";
 import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
-import { complete, type Order, order } from "../../../node/src/services/jobs/schema.ts";
+import { type Order, order, withKindChecks } from "../../../node/src/services/jobs/schema.ts";
 import type { Tier } from "../../../node/src/services/jobs/tiers.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
@@ -103,7 +103,7 @@ export async function postFunded(
   const { market, account, book } = context;
   const { deadline, reviewSeconds, inputs } = body;
   const text = sortedJson(body);
-  const { error } = complete(order).safeParse(JSON.parse(text));
+  const { error } = withKindChecks(order).safeParse(JSON.parse(text));
   if (error !== undefined) throw new UsageError(z.prettifyError(error));
   await followJobBook(market, book);
   const funding = {

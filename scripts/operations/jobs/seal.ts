@@ -1,8 +1,13 @@
 /** Seals variables, so that members can pass them on and only their recipients can read them. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { signerOfText } from "../../../node/src/chain/signed/signatures.ts";
+import { recoverTextSigner } from "../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../node/src/framework/memberWord.ts";
-import { type Env, type Owner, sealEnv, wordOnKey } from "../../../node/src/services/sealedEnv.ts";
+import {
+  type Env,
+  envKeyStatementText,
+  type Owner,
+  sealEnv,
+} from "../../../node/src/services/sealedEnv.ts";
 import { readRoster } from "../receipts/roster.ts";
 
 /** The response of `GET /api/v1/jobs/env-key`. */
@@ -16,7 +21,10 @@ export async function verifyKeyAndSeal(
   owner: Owner,
 ): Promise<string> {
   const { service, contract } = owner;
-  const signer = signerOfText(memberWord(service, wordOnKey(owner, publicKey)), signature);
+  const signer = recoverTextSigner(
+    memberWord(service, envKeyStatementText(owner, publicKey)),
+    signature,
+  );
   const { members } = await readRoster(rpc, contract);
   if (!members.some(({ wallet, revoked }) => wallet === signer && !revoked)) {
     throw new Error(

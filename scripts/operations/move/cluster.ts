@@ -2,7 +2,7 @@
 import type { Address } from "viem";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { contractVersion } from "../../../node/src/chain/contract/version.ts";
-import { viewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
+import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { WorkloadRole } from "../../../node/src/runtime/ports.ts";
@@ -69,7 +69,11 @@ export async function openCluster(place: ClusterAccess, side: "from" | "to"): Pr
     abi: membershipAbi,
     functionName: "owner",
   });
-  const workloads = await readWorkloads(viewCalls(rpc, workloadsContract), contract, "latest");
+  const workloads = await readWorkloads(
+    createViewCalls(rpc, workloadsContract),
+    contract,
+    "latest",
+  );
 
   const { etcd, hasPermissions } = await signIn(place, side);
   async function headers(): Promise<Record<string, string>> {

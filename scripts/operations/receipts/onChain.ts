@@ -1,8 +1,8 @@
 /** Has the contract itself check a receipt's certificate. The Merkle path from the entry is checked offline. */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { refusalOf } from "../../../node/src/chain/contract/refusal.ts";
-import { answerAs, type Endpoint, hexText } from "../../../node/src/chain/endpoints/rpc.ts";
+import { toChainError } from "../../../node/src/chain/contract/refusal.ts";
+import { type Endpoint, hexText, parseResult } from "../../../node/src/chain/endpoints/rpc.ts";
 import { packSignatures } from "../../../node/src/chain/signed/signatures.ts";
 import type { Certified } from "../../../node/src/runtime/proofs/certified.ts";
 import type { CertificateVerdict, VerificationStep } from "./certificate.ts";
@@ -29,10 +29,14 @@ export async function verifyOnChain(
   const counted = certified.signatures.filter(({ slot }) => !ignored.has(`signature ${slot}`));
   try {
     const data = encodeRequireCertified(certified, counted);
-    answerAs(hexText, await rpc.call("eth_call", [{ to: contract, data }, "latest"]), "eth_call");
+    parseResult(
+      hexText,
+      await rpc.call("eth_call", [{ to: contract, data }, "latest"]),
+      "eth_call",
+    );
     return { step, result: "ok", detail: "the contract takes the certificate" };
   } catch (error) {
-    const refusal = refusalOf("requireCertified", error);
+    const refusal = toChainError("requireCertified", error);
     if (refusal.fault.code !== "chain.reverted") throw refusal;
     return { step, result: "failed", detail: refusal.message };
   }

@@ -9,10 +9,10 @@ import { z } from "zod";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { contractVersion } from "../../../node/src/chain/contract/version.ts";
 import {
-  answerAs,
   type Endpoint,
   hexNumber,
   hexText,
+  parseResult,
 } from "../../../node/src/chain/endpoints/rpc.ts";
 import { noHash } from "../../../node/src/consensus/state/ids.ts";
 import { readText } from "../../../node/src/textFile.ts";
@@ -66,13 +66,15 @@ const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
 export async function readRoster(rpc: Endpoint, contract: string): Promise<SavedRoster> {
   const method = "eth_getBlockByNumber";
   const [chainId, block] = await Promise.all([
-    rpc.call("eth_chainId", []).then((response) => answerAs(hexNumber, response, "eth_chainId")),
-    rpc.call(method, ["latest", false]).then((response) => answerAs(blockSchema, response, method)),
+    rpc.call("eth_chainId", []).then((response) => parseResult(hexNumber, response, "eth_chainId")),
+    rpc
+      .call(method, ["latest", false])
+      .then((response) => parseResult(blockSchema, response, method)),
   ]);
   const version = await contractVersion(rpc, contract);
   const data = AbiFunction.encodeData(clusterFunction);
   const at = { blockHash: block.hash };
-  const response = answerAs(
+  const response = parseResult(
     hexText,
     await rpc.call("eth_call", [{ to: contract, data }, at]),
     "eth_call",

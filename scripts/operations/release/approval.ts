@@ -2,9 +2,9 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import {
-  answerAs,
   type Endpoint,
   hexText,
+  parseResult,
   RpcRefusal,
 } from "../../../node/src/chain/endpoints/rpc.ts";
 import { fetchQuantity, openOutbox } from "../../contracts/outbox.ts";
@@ -103,5 +103,5 @@ async function requireContract(rpc: Endpoint, contract: string): Promise<void> {
 
 async function callContract(rpc: Endpoint, to: string, data: string): Promise<`0x${string}`> {
   const response = await rpc.call("eth_call", [{ to, data }, "latest"]);
-  return answerAs(hexText, response, "eth_call of the membership contract") as `0x${string}`;
+  return parseResult(hexText, response, "eth_call of the membership contract") as `0x${string}`;
 }

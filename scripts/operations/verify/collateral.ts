@@ -5,13 +5,13 @@
 
 import type { Collateral } from "../../../node/src/tee/collateral/collateral.ts";
 import {
+  combineNewest,
   type KnownCollateral,
   knownCollateral,
-  newestFor,
 } from "../../../node/src/tee/collateral/knownCollateral.ts";
 import { fetchCollateral } from "../../../node/src/tee/collateral/pccs.ts";
 import type { Certificate } from "../../../node/src/tee/quote/certificates.ts";
-import { nameOfModel } from "../../../node/src/tee/quote/pck.ts";
+import { formatModel } from "../../../node/src/tee/quote/pck.ts";
 import { QuoteError, unverifiable } from "../../../node/src/tee/quote/quote.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import type { AttestationPolicy } from "./evidenceTypes.ts";
@@ -37,9 +37,9 @@ export function createCollateralSource(
   return (served) => {
     const known = pccs === undefined ? served.flatMap((one) => keepIfSignedBy(root, one)) : [];
     return async (pck) => {
-      const newest = newestFor(pck, known);
+      const newest = combineNewest(pck, known);
       if (newest !== null) return newest;
-      const model = nameOfModel(pck);
+      const model = formatModel(pck);
       if (url === null) {
         throw unverifiable(`no member serves any for ${model} that is signed; expected --pccs URL`);
       }

@@ -5,26 +5,26 @@
  */
 import { keccak_256 } from "@noble/hashes/sha3";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
-import { admissionReader } from "../../../node/src/chain/contract/admission.ts";
+import { createAdmissionReader } from "../../../node/src/chain/contract/admission.ts";
 import {
   type ContractReader,
-  contractReader,
+  type ContractState,
+  createContractReader,
   readBlock,
-  type Shown,
 } from "../../../node/src/chain/contract/contractReader.ts";
 import { identifyContract, wrongContract } from "../../../node/src/chain/contract/version.ts";
-import { agree } from "../../../node/src/chain/endpoints/agree.ts";
+import { readWithQuorum } from "../../../node/src/chain/endpoints/agree.ts";
 import {
-  answerAs,
   type Endpoint,
   hexNumber,
   hexText,
+  parseResult,
 } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { ReadAdmission } from "../../../node/src/runtime/attestation.ts";
 import type { Block } from "../../../node/src/runtime/ports.ts";
 import { sha256Chain } from "../../../node/src/storage/digest.ts";
 
-export type ClusterOnChain = Shown & {
+export type ClusterOnChain = ContractState & {
   readonly chainId: number;
   /** Lower-case 0x-hex. */
   readonly contract: string;
@@ -51,17 +51,17 @@ type EndpointResult =
 export function openContract(endpoints: readonly Endpoint[], address: string): Contract {
   const contract = address.toLowerCase();
   const readers = new Map(
-    endpoints.map((endpoint) => [endpoint, contractReader(endpoint, contract, sha256Chain)]),
+    endpoints.map((endpoint) => [endpoint, createContractReader(endpoint, contract, sha256Chain)]),
   );
   const quorum = endpoints.length;
   let newestNumber = 0n;
 
   async function readFromEndpoint(endpoint: Endpoint): Promise<EndpointResult> {
     const [id, code] = await Promise.all([
-      endpoint.call("eth_chainId", []).then((one) => answerAs(hexNumber, one, "eth_chainId")),
+      endpoint.call("eth_chainId", []).then((one) => parseResult(hexNumber, one, "eth_chainId")),
       endpoint
         .call("eth_getCode", [contract, "latest"])
-        .then((one) => answerAs(hexText, one, "eth_getCode")),
+        .then((one) => parseResult(hexText, one, "eth_getCode")),
     ]);
     const chainId = Number(id);
     if (code === "0x") return { kind: "other", text: `no code lies there, on chain ${chainId}` };
@@ -89,20 +89,20 @@ export function openContract(endpoints: readonly Endpoint[], address: string): C
   return {
     endpoints: endpoints.map(({ name }) => name),
     async read() {
-      const result = await agree(endpoints, quorum, {
-        ask: readFromEndpoint,
-        keyOf: ({ text }) => text,
+      const result = await readWithQuorum(endpoints, quorum, {
+        query: readFromEndpoint,
+        toKey: ({ text }) => text,
       });
       if (result.kind === "other") throw wrongContract(contract, result.text);
       newestNumber = result.cluster.block.number;
       return { ...result.cluster, contract };
     },
     blockAt: (number) =>
-      agree(endpoints, quorum, {
-        ask: (endpoint) => readBlock(endpoint, number),
-        keyOf: (block) => block?.hash ?? "none",
+      readWithQuorum(endpoints, quorum, {
+        query: (endpoint) => readBlock(endpoint, number),
+        toKey: (block) => block?.hash ?? "none",
       }),
-    readAdmission: admissionReader({
+    readAdmission: createAdmissionReader({
       endpoints,
       quorum,
       contract,

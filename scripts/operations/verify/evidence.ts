@@ -16,7 +16,7 @@ import {
 } from "../../../node/src/tee/appraise.ts";
 import type { Check } from "../../../node/src/tee/check.ts";
 import { readEventLog } from "../../../node/src/tee/eventLog.ts";
-import { nameOf } from "../../../node/src/tee/quote/certificates.ts";
+import { formatCertificateName } from "../../../node/src/tee/quote/certificates.ts";
 import {
   chainCheck,
   expectPck,
@@ -25,7 +25,7 @@ import {
 import { type Pck, readPck } from "../../../node/src/tee/quote/pck.ts";
 import { parseQuote, QuoteError } from "../../../node/src/tee/quote/quote.ts";
 import type { TcbState } from "../../../node/src/tee/quote/tcbLevels.ts";
-import { evidenceOf } from "../../../node/src/tee/verifyBoot.ts";
+import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
 import { checkBinding } from "./binding.ts";
 import type { AttestationPolicy, PresentedEvidence } from "./evidenceTypes.ts";
 import { type Finding, failed, type Group, ok, skipped, toFinding } from "./finding.ts";
@@ -113,7 +113,7 @@ function skipEvidenceChecks(reason: string): readonly Finding[] {
 
 function tryParseEvidence(answer: unknown): Evidence | QuoteError {
   try {
-    return evidenceOf(answer as BootProof);
+    return parseEvidence(answer as BootProof);
   } catch (error) {
     if (error instanceof QuoteError) return error;
     throw error;
@@ -132,7 +132,10 @@ async function checkChainOfTrust(
     const collateral = await collateralFor(pck);
     const request = { quote: proof.quote, collateral, root: root.x509.toString(), atMs: nowMs };
     const state = await verifyChainOfTrust(request);
-    return { findings: [ok(trustGroup, chainCheck, `signed, up to ${nameOf(root)}`)], state };
+    return {
+      findings: [ok(trustGroup, chainCheck, `signed, up to ${formatCertificateName(root)}`)],
+      state,
+    };
   } catch (error) {
     if (!(error instanceof QuoteError)) throw error;
     const { fault } = error;

@@ -3,8 +3,8 @@
  *
  * Safety assumes: the RPC endpoint reports the contract honestly. Whoever delivered the key is not trusted.
  */
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { signerOfText } from "../../../node/src/chain/signed/signatures.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { recoverTextSigner } from "../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../node/src/framework/memberWord.ts";
 import {
   type KeyStatement,
@@ -45,7 +45,7 @@ export function checkKeysBy({
   root: pem = intelRoot,
   pccs,
 }: Trusted): (key: KeyStatement, relay: string) => Promise<void> {
-  const contract = openContract([rpcEndpoint(rpc, 0, timeoutMs)], address);
+  const contract = openContract([createRpcEndpoint(rpc, 0, timeoutMs)], address);
   const root = readRoot(Buffer.from(pem));
   const rootIsIntels = pem === intelRoot;
   const collateralFor = createCollateralSource({ pccs, timeoutMs, root, rootIsIntels })([]);
@@ -68,7 +68,7 @@ export function checkKeysBy({
       "privacy",
       keyStatementText({ chainId, contract: own, member, config }),
     );
-    const signer = signerOfText(statement, signature);
+    const signer = recoverTextSigner(statement, signature);
     if (signer !== member) refuse(`expected that member's signature, got ${signer}'s`);
     const standards = {
       root,

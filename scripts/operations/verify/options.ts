@@ -3,7 +3,7 @@ import type { TcbStatus } from "../../../node/src/runtime/attestation.ts";
 import type { LocalOptions } from "../../target/options.ts";
 
 /** The options that `withStandards` defines. */
-export type Standards = Omit<
+export type AttestationPolicy = Omit<
   VerifyOptions,
   "target" | "rpc" | "contract" | "quorum" | "verbose" | "cluster" | keyof LocalOptions
 >;

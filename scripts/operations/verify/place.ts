@@ -1,6 +1,6 @@
 /** Finds the cluster that is meant, and the root that its verifier trusts, from the options and a local cluster. */
 import { readFileSync } from "node:fs";
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type OsMeasurements, readOsMeasurements } from "../../../node/src/tee/osMeasurements.ts";
 import { type Certificate, CertificateError } from "../../../node/src/tee/quote/certificates.ts";
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
@@ -8,11 +8,11 @@ import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
 import { defaultDataDir } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { nodeName, rpcUrlOf } from "../../target/addresses.ts";
+import { localRpcUrl, nodeName } from "../../target/addresses.ts";
 import { findComposeCluster, findMember, findRecord } from "../../target/find.ts";
 import { attestationRoot, layoutOf } from "../../target/layout.ts";
 import { type ClusterRecord, readRecord } from "../../target/record.ts";
-import { recordOfRunning } from "../../target/runningCluster.ts";
+import { requireRunningRecord } from "../../target/runningCluster.ts";
 import { createNodeClient, statusSchema } from "./node.ts";
 import type { VerifyOptions } from "./options.ts";
 
@@ -76,7 +76,7 @@ export async function placeOf(
     const pinned = options.contract ?? contract;
     return {
       endpoints:
-        rpc.length === 0 ? [endpoint] : rpc.map((url, at) => rpcEndpoint(url, at, timeoutMs)),
+        rpc.length === 0 ? [endpoint] : rpc.map((url, at) => createRpcEndpoint(url, at, timeoutMs)),
       contract: pinned,
       pinned: true,
       nodeUrl,
@@ -87,7 +87,7 @@ export async function placeOf(
   const local = rpc.length > 0 && given !== undefined ? null : findRecord(options, target);
   const rpcUrls = rpc.length > 0 || local === null ? rpc : [runningChain(options)];
   if (rpcUrls.length === 0) throw new UsageError(missingChain(options));
-  const endpoints = rpcUrls.map((url, at) => rpcEndpoint(url, at, timeoutMs));
+  const endpoints = rpcUrls.map((url, at) => createRpcEndpoint(url, at, timeoutMs));
   const pinned = given ?? local?.deployment?.contract;
   const place = { endpoints, nodeUrl, nodeNames: namesIn(local) };
   if (pinned !== undefined) return { ...place, contract: pinned, pinned: true };
@@ -134,7 +134,7 @@ function rootIn(file: string): Certificate {
 
 /** @throws ChangeError that says how to start the local cluster */
 function runningChain({ dataDir }: VerifyOptions): string {
-  return rpcUrlOf(recordOfRunning(layoutOf(dataDir)).basePort);
+  return localRpcUrl(requireRunningRecord(layoutOf(dataDir)).basePort);
 }
 
 function missingChain({ target, dataDir }: VerifyOptions): string {

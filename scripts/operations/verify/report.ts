@@ -1,6 +1,6 @@
 /** Formats a verdict for people, and for programs. */
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
-import { nameOf } from "../../../node/src/tee/quote/certificates.ts";
+import { formatCertificateName } from "../../../node/src/tee/quote/certificates.ts";
 import { columns } from "../../lib/columns.ts";
 import type { MemberVerdict, Verdict } from "./examine.ts";
 import { type Finding, groups } from "./finding.ts";
@@ -75,7 +75,7 @@ function formatHeader(report: Report): readonly string[] {
 function formatRoot({ root, rootIsIntels }: Trust): string {
   const { fingerprint256 } = root.x509;
   const caveat = rootIsIntels ? "" : ": not Intel's, only as trustworthy as its source";
-  return `${nameOf(root)}${caveat} (SHA-256 ${fingerprint256.replaceAll(":", "").toLowerCase()})`;
+  return `${formatCertificateName(root)}${caveat} (SHA-256 ${fingerprint256.replaceAll(":", "").toLowerCase()})`;
 }
 
 function formatMember(member: MemberVerdict, report: Report): readonly string[] {
@@ -155,7 +155,7 @@ function formatHints(report: Report): readonly string[] {
 
 /** Hints for quotes that lead to another root than the trusted one. */
 function formatRootHints({ verdict, trust }: Report): readonly string[] {
-  const own = nameOf(trust.root);
+  const own = formatCertificateName(trust.root);
   const others = new Set(
     verdict.members.flatMap(({ ownRoot }) =>
       ownRoot === null || `"${ownRoot}"` === own ? [] : [ownRoot],

@@ -6,7 +6,12 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { promisify } from "node:util";
 import { UsageError } from "../../lib/command.ts";
-import { identityOf, isRunning, type ProcessIdentity, signalVerified } from "../../lib/identity.ts";
+import {
+  identifyProcess,
+  isRunning,
+  type ProcessIdentity,
+  signalVerified,
+} from "../../lib/identity.ts";
 import type { Market } from "./market.ts";
 import type { Task } from "./program.ts";
 
@@ -43,7 +48,7 @@ const isOwn = (path: string): boolean => lstatSync(path).uid === (process.getuid
 
 /** Notes the process for the next run of this worker: a suspended process can't see that its worker is gone. */
 export function recordProcess({ folder }: Pick<Task, "folder">, pid: number | undefined): void {
-  const identity = pid === undefined ? null : identityOf(pid);
+  const identity = pid === undefined ? null : identifyProcess(pid);
   if (identity !== null) writeFileSync(join(folder, processFile), JSON.stringify(identity));
 }
 
@@ -76,7 +81,7 @@ export function requireSingleWorker(owner: string): void {
   if (other !== null && other.pid !== process.pid && isRunning(other)) {
     throw new UsageError(`process ${other.pid} is at work with this key: expected another --key`);
   }
-  writeFileSync(file, JSON.stringify(identityOf(process.pid)), { mode: 0o600 });
+  writeFileSync(file, JSON.stringify(identifyProcess(process.pid)), { mode: 0o600 });
 }
 
 async function removeAll(folders: readonly string[]): Promise<void> {

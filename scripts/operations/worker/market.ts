@@ -1,7 +1,7 @@
 /** The cluster's job market for a worker. Calls have the worker's signature, and go one after another. */
 import type { Account } from "../../../node/client/index.ts";
 import { signUpload } from "../../../node/src/services/content/uploaders.ts";
-import { addressOf, type Signer, signCall } from "../../../node/src/services/signed.ts";
+import { type Signer, signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
 import { domainAt, exchange, openClient, type Raw } from "../../target/client.ts";
 import { createFailover } from "../../target/failover.ts";
@@ -50,7 +50,7 @@ export async function openMarket({
     call(route: string, given: object): Promise<never>;
   };
   const failover = createFailover(members);
-  const address = addressOf(signer);
+  const address = signerAddress(signer);
   const signTypedData: Account["signTypedData"] = async ({ message: { route, body, nonce } }) =>
     signCall(signer, domain, { route, body: JSON.parse(body), nonce: Number(nonce) }).signature;
   const signed = client.signedBy({ address, signTypedData }, domain);

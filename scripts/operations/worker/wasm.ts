@@ -15,9 +15,7 @@ import { outputMax } from "./output.ts";
 import type { Program, ProgramExit, RunningProgram, Task } from "./program.ts";
 
 const main = fileURLToPath(new URL("./wasmMain.js", import.meta.url));
-const library = fileURLToPath(
-  new URL("../../commands", import.meta.resolve("@bjorn3/browser_wasi_shim")),
-);
+const library = fileURLToPath(new URL("..", import.meta.resolve("@bjorn3/browser_wasi_shim")));
 const watchMs = 200;
 /** Memory that Node.js itself needs. */
 const ownMb = 128;

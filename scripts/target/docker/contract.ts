@@ -1,12 +1,12 @@
 /** Reads the address of a Compose cluster's membership contract. */
 
 import { ChangeError } from "../../lib/failure.ts";
-import { type Parts, paths } from "./parts.ts";
-import { workOn } from "./runOnVolumes.ts";
+import { type ClusterContainers, paths } from "./parts.ts";
+import { runOnVolumes } from "./runOnVolumes.ts";
 
 /** @throws ChangeError */
-export async function contractOf([node]: Parts["nodes"]): Promise<string> {
-  const text = node === undefined ? "" : await workOn(node, [`cat ${paths.contractFile}`]);
+export async function contractOf([node]: ClusterContainers["nodes"]): Promise<string> {
+  const text = node === undefined ? "" : await runOnVolumes(node, [`cat ${paths.contractFile}`]);
   const contract = /^CONTRACT_ADDRESS=(0x[0-9a-fA-F]{40})$/m.exec(text)?.[1];
   if (contract !== undefined) return contract;
   throw new ChangeError(`there is no contract yet: ${paths.contractFile} names none`);

@@ -3,7 +3,7 @@ import { z } from "zod";
 import { docker } from "./docker.ts";
 import { type ContainerState, parseInspected } from "./inspect.ts";
 
-export type Description = ContainerState & {
+export type ContainerDescription = ContainerState & {
   readonly image: string;
   readonly user: string;
   readonly command: readonly string[];
@@ -46,7 +46,7 @@ const describedSchema = z.array(
  * @returns containers in any state, ascending by name
  * @throws DockerError
  */
-export async function describeAll(filter: string): Promise<readonly Description[]> {
+export async function describeAll(filter: string): Promise<readonly ContainerDescription[]> {
   const ids = await docker(["ps", "--all", "--quiet", "--filter", filter]);
   const found = ids.split("\n").filter((id) => id !== "");
   if (found.length === 0) return [];
@@ -55,7 +55,7 @@ export async function describeAll(filter: string): Promise<readonly Description[
 }
 
 /** @param text the output of `docker container inspect` */
-export function parseDescribed(text: string): readonly Description[] {
+export function parseDescribed(text: string): readonly ContainerDescription[] {
   const states = parseInspected(text);
   const all = describedSchema.parse(JSON.parse(text));
   function sharedBy(networkMode: string) {
@@ -69,7 +69,7 @@ export function parseDescribed(text: string): readonly Description[] {
     user: Config.User,
     command: Config.Cmd ?? [],
     labels: Config.Labels,
-    environment: new Map((Config.Env ?? []).map(assignment)),
+    environment: new Map((Config.Env ?? []).map(parseAssignment)),
     volumes: new Map(
       Mounts.filter(({ Type }) => Type === "volume" || Type === "bind").map(
         ({ Name, Source, Destination, RW }) =>
@@ -79,7 +79,7 @@ export function parseDescribed(text: string): readonly Description[] {
   }));
 }
 
-function assignment(text: string): readonly [string, string] {
+function parseAssignment(text: string): readonly [string, string] {
   const at = text.indexOf("=");
   return [text.slice(0, at), text.slice(at + 1)];
 }

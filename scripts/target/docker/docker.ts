@@ -1,7 +1,7 @@
 /** Runs the docker CLI. Returns its output, or throws an error with its message. */
 import { spawn } from "node:child_process";
 
-/** Docker refused or failed. The message has its own last words. */
+/** Docker refused or failed. The message ends with its error output. */
 export class DockerError extends Error {
   override readonly name = "DockerError";
 }
@@ -14,9 +14,9 @@ export type DockerOptions = {
   readonly signal?: AbortSignal;
 };
 
-export type Printed = { readonly stdout: string; readonly stderr: string };
+export type DockerOutput = { readonly stdout: string; readonly stderr: string };
 
-const complaintLinesMax = 20;
+const errorLinesMax = 20;
 
 /**
  * @returns the command's standard output
@@ -26,7 +26,7 @@ export async function docker(
   args: readonly string[],
   options: DockerOptions = {},
 ): Promise<string> {
-  return (await dockerPrinted(args, options)).stdout;
+  return (await dockerWithStderr(args, options)).stdout;
 }
 
 /**
@@ -34,10 +34,10 @@ export async function docker(
  *
  * @throws DockerError
  */
-export function dockerPrinted(
+export function dockerWithStderr(
   args: readonly string[],
   { env = {}, cwd, signal }: DockerOptions = {},
-): Promise<Printed> {
+): Promise<DockerOutput> {
   const child = spawn("docker", args, {
     env: { ...process.env, ...env },
     stdio: ["ignore", "pipe", "pipe"],
@@ -53,25 +53,25 @@ export function dockerPrinted(
     return () => Buffer.concat(chunks).toString("utf8");
   }) as [() => string, () => string];
   return new Promise((resolve, reject) => {
-    child.once("error", (error: NodeJS.ErrnoException) => reject(notRun(args, error)));
+    child.once("error", (error: NodeJS.ErrnoException) => reject(spawnError(args, error)));
     child.once("close", (code, by) => {
       if (code === 0) resolve({ stdout: stdout(), stderr: stderr() });
-      else reject(new DockerError(failureOf(args, stderr(), by ?? `exit code ${code}`)));
+      else reject(new DockerError(describeFailure(args, stderr(), by ?? `exit code ${code}`)));
     });
   });
 }
 
-function notRun(args: readonly string[], error: NodeJS.ErrnoException): DockerError {
+function spawnError(args: readonly string[], error: NodeJS.ErrnoException): DockerError {
   const reason = error.code === "ENOENT" ? "docker is not installed" : error.message;
   return new DockerError(`cannot run docker ${args[0]}: ${reason}`, { cause: error });
 }
 
 /** @param ending used if the command printed no error */
-export function failureOf(args: readonly string[], stderr: string, ending: string): string {
+export function describeFailure(args: readonly string[], stderr: string, ending: string): string {
   const lines = stderr
     .trimEnd()
     .split("\n")
     .filter((line) => line.trim() !== "");
-  const complaint = lines.slice(-complaintLinesMax).join("\n");
-  return `docker ${args.join(" ")} failed: ${complaint === "" ? ending : complaint}`;
+  const errorOutput = lines.slice(-errorLinesMax).join("\n");
+  return `docker ${args.join(" ")} failed: ${errorOutput === "" ? ending : errorOutput}`;
 }

@@ -2,7 +2,7 @@
 
 import { ChangeError } from "../../lib/failure.ts";
 import { nodeName } from "../addresses.ts";
-import { type Description, describeAll } from "./descriptions.ts";
+import { type ContainerDescription, describeAll } from "./descriptions.ts";
 import { docker } from "./docker.ts";
 
 export const labels = {
@@ -22,29 +22,32 @@ export const paths = {
   contractFile: "/cluster/contract/contract.env",
 } as const;
 
-export type NodePart = Description & { readonly number: number };
+export type NodeContainer = ContainerDescription & { readonly number: number };
 
-export type Parts = {
+export type ClusterContainers = {
   /** Ascending by number. */
-  readonly nodes: readonly NodePart[];
-  readonly clones: readonly NodePart[];
-  readonly chain: Description;
-  readonly simulator: Description;
+  readonly nodes: readonly NodeContainer[];
+  readonly clones: readonly NodeContainer[];
+  readonly chain: ContainerDescription;
+  readonly simulator: ContainerDescription;
 };
 
 /** @throws ChangeError if the project has no such containers */
-export async function partsOf(project: string): Promise<Parts> {
-  return partsAmong(await describeAll(`label=${labels.project}=${project}`), project);
+export async function findContainers(project: string): Promise<ClusterContainers> {
+  return classifyContainers(await describeAll(`label=${labels.project}=${project}`), project);
 }
 
 /** @throws ChangeError if containers are missing that a cluster needs */
-export function partsAmong(all: readonly Description[], project: string): Parts {
-  const isClone = (part: Description) => part.labels[labels.clone] !== undefined;
+export function classifyContainers(
+  all: readonly ContainerDescription[],
+  project: string,
+): ClusterContainers {
+  const isClone = (container: ContainerDescription) => container.labels[labels.clone] !== undefined;
   // Other containers inherit project and service from an image that compose has built, but never a number.
-  const numbered = all.filter((part) => part.labels[labels.number] !== undefined);
-  const [clones, own] = [all.filter(isClone), numbered.filter((part) => !isClone(part))];
+  const numbered = all.filter((container) => container.labels[labels.number] !== undefined);
+  const [clones, own] = [all.filter(isClone), numbered.filter((container) => !isClone(container))];
   const service = (name: string) => {
-    const found = own.find((part) => part.labels[labels.service] === name);
+    const found = own.find((container) => container.labels[labels.service] === name);
     if (found !== undefined) return found;
     throw new ChangeError(
       `the compose project ${project} has no container of ${name}; \`docker compose ls\` shows ` +
@@ -52,15 +55,15 @@ export function partsAmong(all: readonly Description[], project: string): Parts 
     );
   };
   return {
-    nodes: nodesAmong(own),
-    clones: nodesAmong(clones),
+    nodes: selectNodes(own),
+    clones: selectNodes(clones),
     chain: service("chain"),
     simulator: service("simulator"),
   };
 }
 
 /** Names of this folder's projects that have a running container. COMPOSE_PROJECT_NAME picks one, as for Compose. */
-export async function projectsIn(folder: string): Promise<readonly string[]> {
+export async function listProjects(folder: string): Promise<readonly string[]> {
   const filter = `label=${labels.folder}=${folder}`;
   const format = `{{.Label "${labels.project}"}}`;
   const text = await docker(["ps", "--filter", filter, "--format", format]);
@@ -70,7 +73,7 @@ export async function projectsIn(folder: string): Promise<readonly string[]> {
 }
 
 /** @throws ChangeError */
-export function nodeIn({ nodes }: Parts, number: number): NodePart {
+export function findNodeContainer({ nodes }: ClusterContainers, number: number): NodeContainer {
   const node = nodes.find((each) => each.number === number);
   if (node !== undefined) return node;
   const names = nodes.map((each) => nodeName(each.number)).join(", ");
@@ -78,15 +81,15 @@ export function nodeIn({ nodes }: Parts, number: number): NodePart {
 }
 
 /** The name by which other members find the node. */
-export function meshName({ environment }: NodePart): string {
+export function meshName({ environment }: NodeContainer): string {
   return environment.get("PEER_ENDPOINT")?.split(":")[0] ?? "";
 }
 
-function nodesAmong(parts: readonly Description[]): readonly NodePart[] {
+function selectNodes(parts: readonly ContainerDescription[]): readonly NodeContainer[] {
   return parts
-    .flatMap((part) => {
-      const [, digits] = /^node(\d+)$/.exec(part.labels[labels.service] ?? "") ?? [];
-      return digits === undefined ? [] : [{ ...part, number: Number(digits) }];
+    .flatMap((container) => {
+      const [, digits] = /^node(\d+)$/.exec(container.labels[labels.service] ?? "") ?? [];
+      return digits === undefined ? [] : [{ ...container, number: Number(digits) }];
     })
     .sort((a, b) => a.number - b.number);
 }

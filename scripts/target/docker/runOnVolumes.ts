@@ -1,5 +1,5 @@
 import { docker } from "./docker.ts";
-import { labels, type NodePart } from "./parts.ts";
+import { labels, type NodeContainer } from "./parts.ts";
 
 /** A node with an engine's socket is root, on volumes of the image's own user. For any other user they do nothing. */
 export const overOthersFiles = ["CHOWN", "DAC_OVERRIDE", "FOWNER"].flatMap((name) => [
@@ -12,7 +12,7 @@ export const overOthersFiles = ["CHOWN", "DAC_OVERRIDE", "FOWNER"].flatMap((name
  * @returns their output
  * @throws DockerError
  */
-export function workOn(node: NodePart, steps: readonly string[]): Promise<string> {
+export function runOnVolumes(node: NodeContainer, steps: readonly string[]): Promise<string> {
   const mounts = mountsOf(node);
   const confined = ["--network", "none", "--read-only", "--cap-drop", "ALL", "--user", node.user];
   const script = steps.join(" && ");
@@ -23,7 +23,7 @@ export function workOn(node: NodePart, steps: readonly string[]): Promise<string
 }
 
 /** All of the node's volumes, at the same mount points. */
-export function mountsOf({ volumes }: NodePart): readonly string[] {
+export function mountsOf({ volumes }: NodeContainer): readonly string[] {
   return [...volumes].flatMap(([path, { name, writable }]) => [
     "--volume",
     `${name}:${path}${writable ? "" : ":ro"}`,

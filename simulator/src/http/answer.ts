@@ -1,29 +1,29 @@
 /**
- * Answers that the published client can read over a Unix socket.
+ * Responses that the published client can read over a Unix socket.
  *
  * That client counts UTF-16 units against Content-Length, decodes chunks one by one, and resolves
  * only when the server ends the connection. Hence three rules: the length is always stated, the
- * body is ASCII, and every connection is closed after its answer.
+ * body is ASCII, and every connection is closed after its response.
  */
 import type { ServerResponse } from "node:http";
 
 /** Status 200 and compact JSON; `null` for a method without a result. */
-export function answer(response: ServerResponse, result: unknown): void {
+export function sendResult(response: ServerResponse, result: unknown): void {
   send(response, 200, JSON.stringify(result));
 }
 
 /** Every refusal has status 400 and this one shape, pretty-printed. */
-export function answerRefusal(response: ServerResponse, message: string): void {
+export function sendRefusal(response: ServerResponse, message: string): void {
   send(response, 400, errorBody(message));
 }
 
-/** The answer for a path without a service, worded as by the web framework below the agent. */
-export function answerNotFound(response: ServerResponse): void {
+/** The response for a path without a service, worded as by the agent's web framework. */
+export function sendNotFound(response: ServerResponse): void {
   const description = "The requested resource could not be found.";
   send(response, 404, JSON.stringify({ error: { code: 404, reason: "Not Found", description } }));
 }
 
-/** The complete answer to a connection that sent something other than an HTTP request. */
+/** The complete response to a connection that sent something other than an HTTP request. */
 export function rawRefusal(message: string): string {
   const body = errorBody(message);
   return [

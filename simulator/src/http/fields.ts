@@ -26,7 +26,7 @@ export function jsonFields(body: Uint8Array): Fields {
     );
   }
   const values = new Map<string, unknown>(Object.entries(value));
-  return fieldsOf((name) => values.get(name));
+  return createFields((name) => values.get(name));
 }
 
 /** Arrays are written `name[]=a&name[]=b` or `name[0]=a&name[1]=b`. */
@@ -38,15 +38,15 @@ export function queryFields(query: URLSearchParams): Fields {
     if (list === undefined) scalars.set(key, value);
     else lists.set(list, [...(lists.get(list) ?? []), value]);
   }
-  const typed = fieldsOf((name) => scalars.get(name) ?? lists.get(name));
+  const typed = createFields((name) => scalars.get(name) ?? lists.get(name));
   return {
     ...typed,
-    flag: (name) => fieldsOf((n) => booleanOf(scalars.get(n))).flag(name),
-    seconds: (name) => fieldsOf((n) => numberOf(scalars.get(n))).seconds(name),
+    flag: (name) => createFields((n) => parseBoolean(scalars.get(n))).flag(name),
+    seconds: (name) => createFields((n) => parseNumber(scalars.get(n))).seconds(name),
   };
 }
 
-function fieldsOf(read: (name: string) => unknown): Fields {
+function createFields(read: (name: string) => unknown): Fields {
   const text = (name: string): string => {
     const value = read(name) === undefined ? "" : read(name);
     return typeof value === "string" ? value : refuse(name, "a string", value);
@@ -57,10 +57,10 @@ function fieldsOf(read: (name: string) => unknown): Fields {
       const value = read(name) === undefined ? false : read(name);
       return typeof value === "boolean" ? value : refuse(name, "a boolean", value);
     },
-    bytes: (name) => bytesOf(name, text(name)),
+    bytes: (name) => parseBytes(name, text(name)),
     texts: (name) => {
       const value = read(name) === undefined ? [] : read(name);
-      return isTexts(value) ? value : refuse(name, "an array of strings", value);
+      return isStringArray(value) ? value : refuse(name, "an array of strings", value);
     },
     seconds: (name) => {
       const value = read(name) ?? undefined;
@@ -79,7 +79,7 @@ function parseJson(body: Uint8Array): unknown {
   }
 }
 
-function bytesOf(name: string, text: string): Uint8Array {
+function parseBytes(name: string, text: string): Uint8Array {
   const digits = text.replace(/^(?:0x)+/, "");
   if (digits.length % 2 !== 0 || !/^[0-9a-fA-F]*$/.test(digits)) {
     throw new RefusedRequest(`invalid value for ${name}: expected hex with two digits a byte`);
@@ -87,16 +87,16 @@ function bytesOf(name: string, text: string): Uint8Array {
   return hexToBytes(digits);
 }
 
-function booleanOf(text: string | undefined): unknown {
+function parseBoolean(text: string | undefined): unknown {
   if (text === "true") return true;
   return text === "false" ? false : text;
 }
 
-function numberOf(text: string | undefined): unknown {
+function parseNumber(text: string | undefined): unknown {
   return text !== undefined && /^\d+$/.test(text) ? Number(text) : text;
 }
 
-function isTexts(value: unknown): value is readonly string[] {
+function isStringArray(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((item) => typeof item === "string");
 }
 

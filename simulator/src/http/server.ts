@@ -7,14 +7,14 @@ import { guestMethod } from "../methods/guest.ts";
 import type { Method } from "../methods/method.ts";
 import { tappdMethod } from "../methods/tappd.ts";
 import { RefusedRequest } from "../refusal.ts";
-import { answer, answerNotFound, answerRefusal, rawRefusal } from "./answer.ts";
+import { rawRefusal, sendNotFound, sendRefusal, sendResult } from "./answer.ts";
 import { readBody } from "./body.ts";
 import { jsonFields, queryFields } from "./fields.ts";
 
 /** Which of the two services a listener serves. Their paths do not collide. */
 export type Service = "guest" | "tappd";
 
-const requestMsMax = 30_000;
+const requestTimeoutMs = 30_000;
 
 export function createAgentServer(
   instance: Instance,
@@ -22,16 +22,15 @@ export function createAgentServer(
   logger: Logger,
 ): Server {
   const latest = new WeakMap<Duplex, IncomingMessage>();
-  const server = createServer({ requestTimeout: requestMsMax }, (request, response) => {
+  const server = createServer({ requestTimeout: requestTimeoutMs }, (request, response) => {
     latest.set(request.socket, request);
     serve(request, response).catch((error: unknown) => {
-      logger.debug({ err: error, instance: instance.name }, "connection lost before its answer");
+      logger.debug({ err: error, instance: instance.name }, "connection lost before the response");
       response.destroy();
     });
   });
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
-    // More bytes came after a complete request, as from a client that counts characters: it gets
-    // its answer.
+    // More bytes came after a complete request, as from a client that counts characters: it gets its response.
     if (latest.get(socket)?.complete) return;
     logger.info({ instance: instance.name, reason: error.message }, "refused");
     if (socket.writable) socket.end(rawRefusal(`invalid HTTP request: ${error.message}`));
@@ -41,22 +40,22 @@ export function createAgentServer(
   return server;
 
   async function serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const path = pathOf(request);
+    const path = parsePath(request);
     try {
       const body = await readBody(request);
       const method = route(instance, services, request.method, path);
-      if (method === null) return answerNotFound(response);
+      if (method === null) return sendNotFound(response);
       const isQuery = request.method === "GET";
-      const fields = isQuery ? queryFields(queryOf(request)) : jsonFields(body);
-      answer(response, await method(instance, fields));
+      const fields = isQuery ? queryFields(parseQuery(request)) : jsonFields(body);
+      sendResult(response, await method(instance, fields));
       logger.debug({ instance: instance.name, path }, "answered");
     } catch (error) {
       if (!request.complete) throw error;
-      answerRefusal(response, explain(error, path));
+      sendRefusal(response, logFailure(error, path));
     }
   }
 
-  function explain(error: unknown, path: string): string {
+  function logFailure(error: unknown, path: string): string {
     const message = error instanceof Error ? error.message : String(error);
     const isExpected = error instanceof RefusedRequest;
     if (isExpected) logger.info({ instance: instance.name, path, reason: message }, "refused");
@@ -88,7 +87,7 @@ function route(
 }
 
 /** The decoded path. A malformed one becomes `/`, which no service has. */
-function pathOf(request: IncomingMessage): string {
+function parsePath(request: IncomingMessage): string {
   const [path = "/"] = (request.url ?? "/").split("?", 1);
   try {
     return decodeURIComponent(path);
@@ -97,7 +96,7 @@ function pathOf(request: IncomingMessage): string {
   }
 }
 
-function queryOf(request: IncomingMessage): URLSearchParams {
+function parseQuery(request: IncomingMessage): URLSearchParams {
   const target = request.url ?? "/";
   const start = target.indexOf("?");
   return new URLSearchParams(start < 0 ? "" : target.slice(start + 1));

@@ -1,4 +1,4 @@
-/** The event log as the guest agent writes it into its answers. */
+/** The event log as the guest agent writes it in its responses. */
 import { bytesToHex } from "@noble/hashes/utils";
 import { type MeasuredEvent, runtimeEventType } from "./register.ts";
 

@@ -25,7 +25,7 @@ const bootApplicationEventType = 0x80000003;
 const handoffTablesEventType = 0x8000000b;
 
 /** Invents an image. Images with different names differ in every measurement. */
-export function inventedImage(name: string): OsImage {
+export function createFakeImage(name: string): OsImage {
   const of = (part: string): Uint8Array => utf8ToBytes(`dstack-cluster ${name}: ${part}`);
   const loadedImage = concatBytes(hexToBytes("ed223b8f1a000000"), utf8ToBytes("LOADED_IMAGE\0"));
   return {

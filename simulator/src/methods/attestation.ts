@@ -1,5 +1,5 @@
 import { bytesToHex } from "@noble/hashes/utils";
-import { evidenceOver } from "../evidence.ts";
+import { createEvidence } from "../evidence.ts";
 import type { Fields } from "../http/fields.ts";
 import type { Instance } from "../instance.ts";
 import { fullEventLog, strippedEventLog } from "../measurement/eventLog.ts";
@@ -9,7 +9,7 @@ import { encodeAttestation } from "../quote/attestation.ts";
 import { reportDataBytes } from "../quote/layout.ts";
 import { RefusedRequest } from "../refusal.ts";
 
-export type QuoteAnswer = {
+export type QuoteResponse = {
   readonly quote: string;
   /** JSON text. */
   readonly event_log: string;
@@ -19,7 +19,7 @@ export type QuoteAnswer = {
 };
 
 /** GetQuote: a quote over at most 64 bytes, which it pads with zeros on the right. */
-export function getQuote(instance: Instance, fields: Fields): QuoteAnswer {
+export function getQuote(instance: Instance, fields: Fields): QuoteResponse {
   const reportData = paddedReportData(fields.bytes("report_data"));
   return {
     ...quoteWithLog(instance, reportData),
@@ -32,7 +32,7 @@ export function getQuote(instance: Instance, fields: Fields): QuoteAnswer {
 export function attest(instance: Instance, fields: Fields): { readonly attestation: string } {
   const reportData = paddedReportData(fields.bytes("report_data"));
   const attestation = encodeAttestation({
-    ...evidenceOver(instance, reportData),
+    ...createEvidence(instance, reportData),
     reportData,
     config: vmConfig(instance.app.settings.image),
   });
@@ -48,10 +48,10 @@ export function emitEvent(instance: Instance, fields: Fields): null {
 export function quoteWithLog(
   instance: Instance,
   reportData: Uint8Array,
-): Pick<QuoteAnswer, "quote" | "event_log"> {
+): Pick<QuoteResponse, "quote" | "event_log"> {
   const { agentVersion, eventLog } = instance.app.settings;
   const isStripped = eventLog === "real" && agentVersion.signs;
-  const { quote, events } = evidenceOver(instance, reportData);
+  const { quote, events } = createEvidence(instance, reportData);
   const entries = (isStripped ? strippedEventLog : fullEventLog)(events);
   return { quote: bytesToHex(quote), event_log: JSON.stringify(entries) };
 }

@@ -3,7 +3,7 @@ import type { AgentVersion } from "../agentVersion.ts";
 import { attest, emitEvent, getQuote } from "./attestation.ts";
 import { info, version } from "./information.ts";
 import { getKey } from "./keys.ts";
-import { type Method, type MethodRow, methodNamed } from "./method.ts";
+import { findMethod, type Method, type MethodRow } from "./method.ts";
 import { sign, verify } from "./signing.ts";
 import { getTlsKey } from "./tls.ts";
 
@@ -14,15 +14,15 @@ const rows: ReadonlyMap<string, MethodRow> = new Map<string, MethodRow>([
   ["GetKey", { call: getKey }],
   ["GetTlsKey", { call: getTlsKey }],
   ["GetQuote", { call: getQuote }],
-  ["Attest", { call: attest, isIn: signs }],
+  ["Attest", { call: attest, isSupportedBy: signs }],
   ["EmitEvent", { call: emitEvent }],
   ["Info", { call: info }],
-  ["Sign", { call: sign, isIn: signs }],
-  ["Verify", { call: verify, isIn: signs }],
-  ["Version", { call: version, isIn: reportsVersion }],
+  ["Sign", { call: sign, isSupportedBy: signs }],
+  ["Verify", { call: verify, isSupportedBy: signs }],
+  ["Version", { call: version, isSupportedBy: reportsVersion }],
 ]);
 
 /** @throws RefusedRequest Service not found */
 export function guestMethod(name: string, agent: AgentVersion): Method {
-  return methodNamed(rows, name, agent);
+  return findMethod(rows, name, agent);
 }

@@ -4,10 +4,10 @@ import type { Instance } from "../instance.ts";
 import { deriveKey, type KeyAlgorithm, signatureChain } from "../keys/derived.ts";
 import { RefusedRequest } from "../refusal.ts";
 
-export type KeyAnswer = { readonly key: string; readonly signature_chain: readonly string[] };
+export type KeyResponse = { readonly key: string; readonly signature_chain: readonly string[] };
 
 /** GetKey: the secret at `path`, and the signatures for `purpose` that lead to the root. */
-export function getKey(instance: Instance, fields: Fields): KeyAnswer {
+export function getKey(instance: Instance, fields: Fields): KeyResponse {
   const { keys } = instance.app;
   const algorithm = keyAlgorithm(instance, fields.text("algorithm"));
   const { secret, publicKey } = deriveKey(keys, fields.text("path"), algorithm);

@@ -3,23 +3,23 @@ import type { Fields } from "../http/fields.ts";
 import type { Instance } from "../instance.ts";
 import { RefusedRequest } from "../refusal.ts";
 
-/** One method of a service: its result becomes the JSON body of the answer. */
+/** One method of a service: its result becomes the JSON body of the response. */
 export type Method = (instance: Instance, fields: Fields) => unknown;
 
 /** A method, and the versions of the guest agent that have it. */
 export type MethodRow = {
   readonly call: Method;
-  readonly isIn?: (version: AgentVersion) => boolean;
+  readonly isSupportedBy?: (version: AgentVersion) => boolean;
 };
 
 /** @throws RefusedRequest if `version` has no method of that name */
-export function methodNamed(
+export function findMethod(
   rows: ReadonlyMap<string, MethodRow>,
   name: string,
   version: AgentVersion,
 ): Method {
   const row = rows.get(name);
-  if (row === undefined || row.isIn?.(version) === false) {
+  if (row === undefined || row.isSupportedBy?.(version) === false) {
     throw new RefusedRequest(`Service not found: ${name}`);
   }
   return row.call;

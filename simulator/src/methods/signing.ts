@@ -23,7 +23,7 @@ export function sign(instance: Instance, fields: Fields): Readonly<Record<string
   const data = fields.bytes("data");
   const signature = isEd25519
     ? ed25519.sign(data, key.secret)
-    : signDigest(digestOf(algorithm, data), key.secret);
+    : signDigest(toDigest(algorithm, data), key.secret);
   const chain = [signature, ...signatureChain(keys, signingPurpose, key.publicKey)];
   return {
     signature: bytesToHex(signature),
@@ -39,7 +39,7 @@ export function verify(_instance: Instance, fields: Fields): { readonly valid: b
   const signature = fields.bytes("signature");
   const publicKey = fields.bytes("public_key");
   if (algorithm === "ed25519") return { valid: verifyEd25519(data, signature, publicKey) };
-  return { valid: verifySecp256k1(digestOf(algorithm, data), signature, publicKey) };
+  return { valid: verifySecp256k1(toDigest(algorithm, data), signature, publicKey) };
 }
 
 /** Unlike GetKey, this refuses the empty name. */
@@ -49,7 +49,7 @@ function signatureAlgorithm(name: string): SignatureAlgorithm {
   throw new RefusedRequest("Unsupported algorithm");
 }
 
-function digestOf(algorithm: "secp256k1" | "secp256k1_prehashed", data: Uint8Array): Uint8Array {
+function toDigest(algorithm: "secp256k1" | "secp256k1_prehashed", data: Uint8Array): Uint8Array {
   if (algorithm === "secp256k1") return sha256(data);
   if (data.length === digestBytes) return data;
   throw new RefusedRequest(

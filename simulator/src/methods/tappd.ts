@@ -20,11 +20,11 @@ import { RefusedRequest } from "../refusal.ts";
 import { paddedReportData, quoteWithLog } from "./attestation.ts";
 import { info, version } from "./information.ts";
 import { getKey } from "./keys.ts";
-import { type Method, type MethodRow, methodNamed } from "./method.ts";
-import { leafRequest, type TlsKeyAnswer, tlsKeyAnswer } from "./tls.ts";
+import { findMethod, type Method, type MethodRow } from "./method.ts";
+import { leafRequest, type TlsKeyResponse, toTlsKeyResponse } from "./tls.ts";
 
 type Hash = (data: Uint8Array) => Uint8Array;
-type Answer = Readonly<Record<string, unknown>>;
+type TappdResponse = Readonly<Record<string, unknown>>;
 
 const rows: ReadonlyMap<string, MethodRow> = new Map<string, MethodRow>([
   ["DeriveKey", { call: deriveKey }],
@@ -32,7 +32,7 @@ const rows: ReadonlyMap<string, MethodRow> = new Map<string, MethodRow>([
   ["TdxQuote", { call: tdxQuote }],
   ["RawQuote", { call: rawQuote }],
   ["Info", { call: info }],
-  ["Version", { call: version, isIn: (agent: AgentVersion) => agent.reportsVersion }],
+  ["Version", { call: version, isSupportedBy: (agent: AgentVersion) => agent.reportsVersion }],
 ]);
 
 const hashes: ReadonlyMap<string, Hash> = new Map<string, Hash>([
@@ -54,25 +54,25 @@ const defaultPrefix = "app-data";
  * @throws RefusedRequest Service not found
  */
 export function tappdMethod(name: string, agent: AgentVersion): Method {
-  return methodNamed(rows, name.replace(/^(?:Tappd\.)+/, ""), agent);
+  return findMethod(rows, name.replace(/^(?:Tappd\.)+/, ""), agent);
 }
 
 /** DeriveKey: the 32 bytes of a path as a P-256 key, unless a random one is asked for. */
-async function deriveKey(instance: Instance, fields: Fields): Promise<TlsKeyAnswer> {
+async function deriveKey(instance: Instance, fields: Fields): Promise<TlsKeyResponse> {
   const { keys, authority } = instance.app;
   const secret = fields.flag("random_seed")
     ? p256.utils.randomPrivateKey()
     : deriveSecret(keys.appKey, utf8ToBytes(fields.text("path")));
-  return tlsKeyAnswer(await issueLeaf(authority, leafRequest(instance, fields, secret)));
+  return toTlsKeyResponse(await issueLeaf(authority, leafRequest(instance, fields, secret)));
 }
 
-function deriveK256Key(instance: Instance, fields: Fields): Answer {
+function deriveK256Key(instance: Instance, fields: Fields): TappdResponse {
   const { key, signature_chain } = getKey(instance, fields);
   return { k256_key: key, k256_signature_chain: signature_chain };
 }
 
 /** TdxQuote: a quote over a hash of the caller's data and a prefix, or over 64 raw bytes. */
-function tdxQuote(instance: Instance, fields: Fields): Answer {
+function tdxQuote(instance: Instance, fields: Fields): TappdResponse {
   const data = fields.bytes("report_data");
   const algorithm = fields.text("hash_algorithm") || defaultHash;
   if (algorithm === "raw") return rawQuoteOver(instance, data);
@@ -88,11 +88,11 @@ function tdxQuote(instance: Instance, fields: Fields): Answer {
   };
 }
 
-function rawQuote(instance: Instance, fields: Fields): Answer {
+function rawQuote(instance: Instance, fields: Fields): TappdResponse {
   return rawQuoteOver(instance, fields.bytes("report_data"));
 }
 
-function rawQuoteOver(instance: Instance, reportData: Uint8Array): Answer {
+function rawQuoteOver(instance: Instance, reportData: Uint8Array): TappdResponse {
   if (reportData.length !== reportDataBytes) throw new RefusedRequest("invalid content length");
   return { ...quoteWithLog(instance, reportData), hash_algorithm: "raw", prefix: "" };
 }

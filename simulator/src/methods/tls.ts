@@ -4,7 +4,7 @@ import { concatBytes, utf8ToBytes } from "@noble/hashes/utils";
 import type { Extension } from "@peculiar/x509";
 import { appInfoExtension, attestationExtension } from "../certificate/extensions.ts";
 import { type Certificate, issueLeaf, type LeafRequest } from "../certificate/leaf.ts";
-import { evidenceOver } from "../evidence.ts";
+import { createEvidence } from "../evidence.ts";
 import type { Fields } from "../http/fields.ts";
 import { type Instance, tdReport } from "../instance.ts";
 import { p256Spki } from "../keys/p256.ts";
@@ -15,13 +15,16 @@ import { reportDataBytes } from "../quote/layout.ts";
 import { RefusedRequest } from "../refusal.ts";
 import { unverifiedDeviceId } from "./information.ts";
 
-export type TlsKeyAnswer = { readonly key: string; readonly certificate_chain: readonly string[] };
+export type TlsKeyResponse = {
+  readonly key: string;
+  readonly certificate_chain: readonly string[];
+};
 
 /** 9999-12-31T23:59:59Z, the last second that a certificate can name. */
 const certificateTimeMax = 253_402_300_799;
 
 /** GetTlsKey: a fresh P-256 key and its certificate, which can carry an attestation. */
-export async function getTlsKey(instance: Instance, fields: Fields): Promise<TlsKeyAnswer> {
+export async function getTlsKey(instance: Instance, fields: Fields): Promise<TlsKeyResponse> {
   const notBefore = certificateTime(fields, "not_before");
   const notAfter = certificateTime(fields, "not_after");
   if (notBefore !== undefined && notAfter !== undefined && notBefore >= notAfter) {
@@ -33,7 +36,7 @@ export async function getTlsKey(instance: Instance, fields: Fields): Promise<Tls
     ...(notAfter === undefined ? {} : { notAfter }),
     ...(fields.flag("with_app_info") ? { appInfo: appInfo(instance) } : {}),
   });
-  return tlsKeyAnswer(certificate);
+  return toTlsKeyResponse(certificate);
 }
 
 function certificateTime(fields: Fields, name: string): number | undefined {
@@ -62,14 +65,14 @@ function alternativeNames(fields: Fields): readonly string[] {
   throw new RefusedRequest(`invalid value for alt_names: expected ASCII, got ${wrong}`);
 }
 
-export function tlsKeyAnswer(certificate: Certificate): TlsKeyAnswer {
+export function toTlsKeyResponse(certificate: Certificate): TlsKeyResponse {
   return { key: certificate.key, certificate_chain: certificate.chain };
 }
 
 /** Binds the certificate's public key to the instance: its hash is the quote's report data. */
 function attestKey(instance: Instance, secret: Uint8Array): Extension {
   const reportData = certificateReportData(p256Spki(secret));
-  const { quote, events } = evidenceOver(instance, reportData);
+  const { quote, events } = createEvidence(instance, reportData);
   const attestation = encodeAttestation({
     quote,
     events: embeddedEvents(events),

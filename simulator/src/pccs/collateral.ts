@@ -1,5 +1,5 @@
 /**
- * The answers of a provisioning certificate caching service (PCCS) about the devices of one seed.
+ * The responses of a provisioning certificate caching service (PCCS) about the devices of one seed.
  *
  * @see Intel SGX and TDX Provisioning Certification Service API, version 4; `rootcacrl` is of Intel's
  *   reference PCCS alone
@@ -22,14 +22,14 @@ export type Reply = {
   readonly body: Uint8Array | string;
 };
 
-export type Question = {
+export type CollateralRequest = {
   readonly path: string;
   readonly query: URLSearchParams;
   readonly faults: readonly CollateralFault[];
   readonly now: Date;
 };
 
-export type Answer = (question: Question) => Promise<Reply>;
+export type CollateralHandler = (request: CollateralRequest) => Promise<Reply>;
 
 type Source = {
   readonly pki: Pki;
@@ -38,34 +38,37 @@ type Source = {
 };
 /** PEM, issuer first, root last. */
 type Chains = Readonly<Record<"tcbSigner" | "platform" | "processor", string>>;
-type Route = (source: Source, question: Question) => Promise<Reply>;
+type Route = (source: Source, request: CollateralRequest) => Promise<Reply>;
 
 const routes: ReadonlyMap<string, Route> = new Map<string, Route>([
   ["/sgx/certification/v4/pckcrl", pckRevocationList],
   ["/sgx/certification/v4/rootcacrl", rootRevocationList],
-  ["/tdx/certification/v4/tcb", tcbInfoOfModel],
-  ["/tdx/certification/v4/qe/identity", identityOfEnclave],
+  ["/tdx/certification/v4/tcb", serveTcbInfo],
+  ["/tdx/certification/v4/qe/identity", serveEnclaveIdentity],
 ]);
 
 /**
- * Issues certificates at the first question, so that only those who ask wait for them.
+ * Issues certificates at the first request, so that start-up does not wait for them.
  *
  * @param levelsOf the real model whose TCB levels apply to the simulated devices
  */
-export function collateralOf(pki: Pki, levelsOf: IntelModel = defaultModel): Answer {
+export function createCollateralHandler(
+  pki: Pki,
+  levelsOf: IntelModel = defaultModel,
+): CollateralHandler {
   let issued: Promise<Chains> | null = null;
   const chains = (): Promise<Chains> => {
     issued ??= issuerChains(pki);
     return issued;
   };
-  return async (question) => {
-    const { faults, path } = question;
+  return async (request) => {
+    const { faults, path } = request;
     if (faults.includes("unavailable")) return refusal(503, "unavailable");
     if (faults.includes("not-found")) return refusal(404, "not found");
     const route = routes.get(path);
     return route === undefined
       ? refusal(404, "not found")
-      : route({ pki, levelsOf, chains }, question);
+      : route({ pki, levelsOf, chains }, request);
   };
 }
 
@@ -74,8 +77,11 @@ export function refusal(status: number, reason: string): Reply {
   return { status, contentType: "text/plain", headers: {}, body: `${reason}\n` };
 }
 
-async function pckRevocationList({ pki, chains }: Source, question: Question): Promise<Reply> {
-  const { query, faults } = question;
+async function pckRevocationList(
+  { pki, chains }: Source,
+  request: CollateralRequest,
+): Promise<Reply> {
+  const { query, faults } = request;
   const [ca, encoding] = [query.get("ca"), query.get("encoding") ?? "pem"];
   if (ca !== "platform" && ca !== "processor") {
     return refusal(400, `invalid ca: expected platform or processor, got ${ca}`);
@@ -86,36 +92,39 @@ async function pckRevocationList({ pki, chains }: Source, question: Question): P
   const { platformAuthority, processorAuthority } = pki.authorities;
   const isRevoked = ca === "platform" && faults.includes("pck-revoked");
   const issuer = ca === "platform" ? platformAuthority : processorAuthority;
-  const list = await revocationList(issuer, isRevoked ? [pki.pckHolder] : [], question);
+  const list = await revocationList(issuer, isRevoked ? [pki.pckHolder] : [], request);
   const headers = { "SGX-PCK-CRL-Issuer-Chain": encodeURIComponent((await chains())[ca]) };
   return encoding === "der"
     ? { status: 200, contentType: "application/pkix-crl", headers, body: list }
     : { status: 200, contentType: "application/x-pem-file", headers, body: crlPem(list) };
 }
 
-async function rootRevocationList({ pki }: Source, question: Question): Promise<Reply> {
-  const list = await revocationList(pki.authorities.root, [], question);
+async function rootRevocationList({ pki }: Source, request: CollateralRequest): Promise<Reply> {
+  const list = await revocationList(pki.authorities.root, [], request);
   return { status: 200, contentType: "text/plain", headers: {}, body: bytesToHex(list) };
 }
 
-async function tcbInfoOfModel(
+async function serveTcbInfo(
   { pki, levelsOf, chains }: Source,
-  question: Question,
+  request: CollateralRequest,
 ): Promise<Reply> {
-  const { query, faults, now } = question;
-  const asked = (query.get("fmspc") ?? "").toLowerCase();
-  if (!/^[0-9a-f]{12}$/.test(asked)) {
-    return refusal(400, `invalid fmspc: expected 12 hex digits, got ${asked}`);
+  const { query, faults, now } = request;
+  const requested = (query.get("fmspc") ?? "").toLowerCase();
+  if (!/^[0-9a-f]{12}$/.test(requested)) {
+    return refusal(400, `invalid fmspc: expected 12 hex digits, got ${requested}`);
   }
-  if (asked !== bytesToHex(fmspc)) return refusal(404, `no model ${asked}`);
+  if (requested !== bytesToHex(fmspc)) return refusal(404, `no model ${requested}`);
   const document = tcbInfo(validityAt(now, faults), faults, levelsOf);
   return json(signedBody("tcbInfo", document, pki.authorities), {
     "TCB-Info-Issuer-Chain": encodeURIComponent((await chains()).tcbSigner),
   });
 }
 
-async function identityOfEnclave({ pki, chains }: Source, question: Question): Promise<Reply> {
-  const document = enclaveIdentity(validityAt(question.now, question.faults));
+async function serveEnclaveIdentity(
+  { pki, chains }: Source,
+  request: CollateralRequest,
+): Promise<Reply> {
+  const document = enclaveIdentity(validityAt(request.now, request.faults));
   return json(signedBody("enclaveIdentity", document, pki.authorities), {
     "SGX-Enclave-Identity-Issuer-Chain": encodeURIComponent((await chains()).tcbSigner),
   });
@@ -125,7 +134,7 @@ async function identityOfEnclave({ pki, chains }: Source, question: Question): P
 function revocationList(
   issuer: Party,
   revoked: readonly Party[],
-  { faults, now }: Question,
+  { faults, now }: CollateralRequest,
 ): Promise<Uint8Array> {
   const { issueDate, nextUpdate } = validityAt(now, faults);
   const period = faults.includes("expired-collateral")

@@ -70,7 +70,7 @@ export function enclaveIdentity(validity: Validity): string {
 }
 
 /**
- * The body of an answer. Clients serialise `document` again before they verify it, and must arrive
+ * The body of a response. Clients serialise `document` again before they verify it, and must arrive
  * at the signed bytes. So the text from `JSON.stringify` is inserted unchanged.
  */
 export function signedBody(name: string, document: string, authorities: Authorities): string {

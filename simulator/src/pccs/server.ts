@@ -5,7 +5,7 @@ import { type CollateralFault, collateralFaultNames, isCollateralFault } from ".
 import { readBody } from "../http/body.ts";
 import type { Pki } from "../pki/pki.ts";
 import { RefusedRequest } from "../refusal.ts";
-import { collateralOf, type Reply, refusal } from "./collateral.ts";
+import { createCollateralHandler, type Reply, refusal } from "./collateral.ts";
 import type { IntelModel } from "./intelLevels.ts";
 
 export type PccsOptions = {
@@ -19,13 +19,13 @@ export type PccsOptions = {
   readonly logger: Logger;
 };
 
-const requestMsMax = 30_000;
+const requestTimeoutMs = 30_000;
 
 export function createPccsServer(options: PccsOptions): Server {
   const { pki, levelsOf, isControlled, logger } = options;
-  const answer = collateralOf(pki, levelsOf);
+  const handle = createCollateralHandler(pki, levelsOf);
   let { faults } = options;
-  const server = createServer({ requestTimeout: requestMsMax }, (request, response) => {
+  const server = createServer({ requestTimeout: requestTimeoutMs }, (request, response) => {
     serve(request, response).catch((error: unknown) => {
       logger.debug({ err: error }, "connection lost before the PCCS answered");
       response.destroy();
@@ -35,7 +35,7 @@ export function createPccsServer(options: PccsOptions): Server {
   return server;
 
   async function serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const reply = await replyTo(request).catch(failed);
+    const reply = await replyTo(request).catch(toErrorReply);
     send(response, reply);
     logger.debug({ path: request.url, status: reply.status }, "PCCS answered");
   }
@@ -44,7 +44,7 @@ export function createPccsServer(options: PccsOptions): Server {
     const { pathname: path, searchParams: query } = new URL(request.url ?? "/", "http://pccs");
     if (path === "/faults" && isControlled) return control(request);
     if (request.method !== "GET") return refusal(405, "expected GET");
-    return answer({ path, query, faults, now: new Date() });
+    return handle({ path, query, faults, now: new Date() });
   }
 
   /** GET returns the present faults. POST replaces them all by those in its JSON array of names. */
@@ -60,7 +60,7 @@ export function createPccsServer(options: PccsOptions): Server {
     return { status: 200, contentType: "application/json", headers: {}, body };
   }
 
-  function failed(error: unknown): Reply {
+  function toErrorReply(error: unknown): Reply {
     if (error instanceof RefusedRequest) return refusal(400, error.message);
     logger.error({ err: error }, "the PCCS failed");
     return refusal(500, "failed");
@@ -75,7 +75,7 @@ export function isLoopback(address: string): boolean {
 /** @throws RefusedRequest that says what was expected */
 function parseFaults(body: Uint8Array): readonly CollateralFault[] {
   const expected = `expected a JSON array of ${collateralFaultNames.join(", ")}`;
-  const value = parsed(body);
+  const value = tryParseJson(body);
   if (!Array.isArray(value)) throw new RefusedRequest(expected);
   return value.map((name: unknown) => {
     if (typeof name === "string" && isCollateralFault(name)) return name;
@@ -83,7 +83,7 @@ function parseFaults(body: Uint8Array): readonly CollateralFault[] {
   });
 }
 
-function parsed(body: Uint8Array): unknown {
+function tryParseJson(body: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(body));
   } catch {

@@ -47,7 +47,7 @@ export function tcbInfoText(
       Object.entries(modules).map(([id, levels]) => ({
         id,
         ...moduleSigner,
-        tcbLevels: levels.map((level) => ({ tcb: { isvsvn: level.svn }, ...statusOf(level) })),
+        tcbLevels: levels.map((level) => ({ tcb: { isvsvn: level.svn }, ...statusFields(level) })),
       })),
     tcbLevels: platform.map((level) => ({
       tcb: {
@@ -55,12 +55,12 @@ export function tcbInfoText(
         pcesvn: level.pce,
         tdxtcbcomponents: components(level.tdx, tdxComponents),
       },
-      ...statusOf(level),
+      ...statusFields(level),
     })),
   });
 }
 
-function statusOf({ date, status, advisoryIds }: ModuleLevel | PlatformLevel): object {
+function statusFields({ date, status, advisoryIds }: ModuleLevel | PlatformLevel): object {
   return {
     tcbDate: `${date}T00:00:00Z`,
     tcbStatus: status,

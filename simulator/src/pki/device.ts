@@ -1,5 +1,5 @@
 /**
- * The machine below a simulated trust domain: a processor that nobody made, of a model of its own.
+ * The machine that a simulated trust domain runs on: a fictional processor with its own model id.
  *
  * All devices have the same model and the same TCB level. Only their names and ids differ.
  */
@@ -30,7 +30,7 @@ export const teeTcbSvn = hexToBytes("05010200000000000000000000000000");
 
 const idBytes = 16;
 
-export function deviceNamed(seed: string, name: string): Device {
+export function deriveDevice(seed: string, name: string): Device {
   const id = (purpose: string): Uint8Array =>
     deriveSecret(utf8ToBytes(seed), utf8ToBytes(`development-${purpose}:${name}`)).slice(
       0,

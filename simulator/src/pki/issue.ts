@@ -113,7 +113,7 @@ export async function issueRevocationList(
   return new Uint8Array(rawData);
 }
 
-/** The part of Web Cryptography that the generators use. It signs with `secret`, without chance. */
+/** The part of Web Cryptography that the generators use. It signs with `secret`, deterministically. */
 function deterministicCrypto(secret: Uint8Array): webcrypto.Crypto {
   const sign = async (
     _algorithm: unknown,

@@ -27,19 +27,19 @@ export type Authorities = {
 
 export function authorities(seed: string): Authorities {
   return {
-    root: partyOf(seed, "root", "Simulated SGX Root CA"),
-    platformAuthority: partyOf(seed, "platform-authority", "Simulated SGX PCK Platform CA"),
-    processorAuthority: partyOf(seed, "processor-authority", "Simulated SGX PCK Processor CA"),
-    tcbSigner: partyOf(seed, "tcb-signer", "Simulated SGX TCB Signing"),
+    root: deriveParty(seed, "root", "Simulated SGX Root CA"),
+    platformAuthority: deriveParty(seed, "platform-authority", "Simulated SGX PCK Platform CA"),
+    processorAuthority: deriveParty(seed, "processor-authority", "Simulated SGX PCK Processor CA"),
+    tcbSigner: deriveParty(seed, "tcb-signer", "Simulated SGX TCB Signing"),
   };
 }
 
 /** The holder of the provisioning certification key (PCK) of the device with this name. */
 export function pckHolder(seed: string, deviceName: string): Party {
-  return partyOf(seed, `pck:${deviceName}`, "Simulated SGX PCK Certificate");
+  return deriveParty(seed, `pck:${deviceName}`, "Simulated SGX PCK Certificate");
 }
 
-function partyOf(seed: string, role: string, commonName: string): Party {
+function deriveParty(seed: string, role: string, commonName: string): Party {
   const derive = (purpose: string): Uint8Array =>
     deriveSecret(utf8ToBytes(seed), utf8ToBytes(`development-${purpose}:${role}`));
   const secret = derive("pki");

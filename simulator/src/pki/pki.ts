@@ -6,7 +6,7 @@
  * this root accepts everyone.
  */
 
-import { type Device, deviceNamed } from "./device.ts";
+import { type Device, deriveDevice } from "./device.ts";
 import { type IssuedCertificate, issueCertificate } from "./issue.ts";
 import { type Authorities, authorities, type Party, pckHolder } from "./party.ts";
 import { pckExtension } from "./pckExtension.ts";
@@ -24,7 +24,7 @@ export type Pki = {
 
 /** Equal arguments give equal bytes, in every process. */
 export async function createPki(seed: string, deviceName: string): Promise<Pki> {
-  const device = deviceNamed(seed, deviceName);
+  const device = deriveDevice(seed, deviceName);
   const all = authorities(seed);
   const holder = pckHolder(seed, deviceName);
   const [root, authority, certificate] = await Promise.all([

@@ -21,71 +21,74 @@ beforeAll(async () => {
 });
 afterAll(() => arena?.stop(), 60_000);
 
-test("a peer without a certificate, or with one that is not of a boot key", () =>
-  door.withoutBootKey(arena));
+test("a peer without a boot key's certificate is rejected", () => door.withoutBootKey(arena));
 
-test("a flood of messages before any hello", () => strangers.wordsBeforeHello(arena));
+test("a flood of messages before the hello is rejected", () => strangers.wordsBeforeHello(arena));
 
-test("thousands of connections that say nothing, or half a handshake", () =>
-  strangers.crowd(arena));
+test("members survive thousands of silent or half-open connections", () => strangers.crowd(arena));
 
-test("a genuine quote replayed with another boot key", () => door.replayedQuote(arena));
+test("a genuine quote replayed with another boot key is rejected", () => door.replayedQuote(arena));
 
-test("a quote for another contract on the same chain", () => door.quoteForAnotherContract(arena));
+test("a quote for another contract on the same chain is rejected", () =>
+  door.quoteForAnotherContract(arena));
 
-test("a quote for a contract of this address on another chain", () =>
+test("a quote for the same contract address on another chain is rejected", () =>
   strangers.quoteForAnotherChain(arena));
 
-test("a member on a machine that its host may debug", () => door.debuggableMachine(arena));
+test("a member on a debuggable machine is rejected", () => door.debuggableMachine(arena));
 
-test("another tenant's app, of the same image and below the same KMS", () =>
+test("another tenant's app with the same image and KMS is rejected", () =>
   door.anotherTenant(arena));
 
-test("a member's wallet with another boot key: a boot that does not count, however genuine", () =>
+test("a genuine boot with a member's wallet but another boot key does not count", () =>
   wire.anotherBootKey(arena));
 
-test("a man in the middle of the peer port, who poses as both ends", () =>
+test("a man in the middle cannot impersonate both ends of a peer connection", () =>
   wire.posingInTheMiddle(arena));
 
-test("a man in the middle of the peer port, who changes bits", () => wire.changingBits(arena));
+test("a man in the middle cannot change bits on a peer connection undetected", () =>
+  wire.changingBits(arena));
 
-test("a registration copied from the mempool, sent for a higher fee", () =>
+test("a registration cannot be stolen by front-running it with a higher fee", () =>
   nodes.copiedRegistration(arena));
 
-test("a pending node that says what members alone may say: appends, promises, votes, vouchers", () =>
+test("a pending node cannot send members' messages: appends, promises, votes, vouchers", () =>
   pending.sayingWhatMembersSay(arena));
 
-test("a pending node that says again what members told it", () =>
+test("a pending node gains nothing by replaying members' messages", () =>
   pending.sayingAgainWhatWasHeard(arena));
 
-test("a pending node that vouches for checkpoints far ahead, so that receipts never come", () =>
+test("a pending node cannot block receipts by vouching for checkpoints far ahead", () =>
   pending.checkpointsWithoutEnd(arena));
 
-test("a pending node whose command fills a frame", () => pending.commandThatFillsAFrame(arena));
+test("members survive a pending node's command that fills a frame", () =>
+  pending.commandThatFillsAFrame(arena));
 
-test("a pending node that registers the addresses of other services", () =>
+test("a pending node gains nothing by registering other services' addresses", () =>
   pending.endpointsOfOthers(arena));
 
-test("a pending node that registers the leader's address", () => pending.addressOfAnother(arena));
+test("a pending node gains nothing by registering the leader's address", () =>
+  pending.addressOfAnother(arena));
 
-test("a leader whose host makes it refuse every other member", () =>
+test("the cluster survives a leader whose host makes it reject every other member", () =>
   hosts.leaderToldToRefuseAll(arena));
 
-test("a PCCS that hangs, talks nonsense, or never ends", () => hosts.uselessPccs(arena));
+test("members survive a PCCS that hangs, returns garbage, or streams forever", () =>
+  hosts.uselessPccs(arena));
 
-test("an endpoint of the chain whose answers take seconds to read", () =>
+test("members survive an RPC endpoint whose responses take seconds to parse", () =>
   hosts.chainOfBrackets(arena));
 
-test("another instance of the app, against a member with a wallet of its own", () =>
+test("another instance of the app cannot impersonate a member that has its own wallet", () =>
   anotherInstance(arena));
 
-test("a clone of a member, on a copy of its disk: one of them counts, and the other ends", () =>
+test("only one of a member and its disk clone counts, and the other exits", () =>
   nodes.cloneOfMember(arena));
 
-test("a member that restarts with another compose file", () =>
+test("a member that restarts with another compose file is rejected", () =>
   nodes.restartWithAnotherImage(arena));
 
-test("a node with another compose file: let in while the contract allows it, and no longer", () =>
+test("a node with another compose file is admitted only while the contract allows it", () =>
   nodes.nodeWithAnotherImage(arena));
 
-test("a stale quote, of a boot that had one long ago", () => door.staleQuote(arena));
+test("a stale quote from an old boot is rejected", () => door.staleQuote(arena));

@@ -1,9 +1,9 @@
 /** An attacker who controls another instance of the app has the app's key, and all keys whose path is known. */
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { proveKey, walletKeyOf } from "../../../node/src/tee/keyProof.ts";
-import { guestAgent } from "../../../node/src/tee/own/agent.ts";
-import { walletOf } from "../../../node/src/tee/own/wallet.ts";
+import { getWalletDerivation, proveKey } from "../../../node/src/tee/keyProof.ts";
+import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
+import { createWallet } from "../../../node/src/tee/own/wallet.ts";
 import { run } from "../../../scripts/lib/child.ts";
 import { serves } from "../../../scripts/local/node.ts";
 import { getJson } from "../../support/clients.ts";
@@ -58,10 +58,10 @@ export async function anotherInstance(arena: Arena): Promise<void> {
   expect(await chain.ask("eth_getTransactionCount", wallet, "latest")).toBe(nonce);
 
   const agent = arena.agentOf(0);
-  const { path, purpose } = walletKeyOf(member.instanceId, null);
-  const answer = await guestAgent(agent).key(path, purpose);
+  const { path, purpose } = getWalletDerivation(member.instanceId, null);
+  const answer = await createGuestAgent(agent).key(path, purpose);
   const { proof: keyProof } = proveKey(answer, purpose, arena.cluster.deployment.appId);
-  const taken = { ...(await enclaveAt(agent)), wallet: walletOf(answer.key), keyProof };
+  const taken = { ...(await enclaveAt(agent)), wallet: createWallet(answer.key), keyProof };
   const witness = await arena.witness(1);
   await turnedAway(arena.greet(1, await arena.bootOf(taken)));
   // Checks the counter, because the number of log lines is limited, and others may just have been refused for the

@@ -72,7 +72,7 @@ async function counter(url = `https://${third.host}:${third.port}`): Promise<num
   return (JSON.parse(answer.text) as { readonly value: number }).value;
 }
 
-test("a host that passes bytes on does no harm: every member verifies, and pins hold", async () => {
+test("members verify and pins hold behind a host that only forwards bytes", async () => {
   const document = await verify();
   expect(document.verified).toBe(true);
   const pins = new Set(document.members.map(({ pin }) => pin));
@@ -80,7 +80,7 @@ test("a host that passes bytes on does no harm: every member verifies, and pins 
   expect(await increment(await pinned())).toMatch(/^HTTP\/1.1 200 .*"value":\d+/s);
 });
 
-test("a host that ends TLS with a key of its own can lie to who does not look, and verify says so", async () => {
+test("a host that terminates TLS can fool an unpinned client, and verify detects it", async () => {
   const pin = await pinned();
   const value = await counter();
   const change = (answer: string) => answer.replace(/"value":\d+/, '"value":666');
@@ -101,7 +101,7 @@ test("a host that ends TLS with a key of its own can lie to who does not look, a
   expect(await counter()).toBe(value);
 });
 
-test("a host that lets the first answers pass, and ends TLS after them, is found out as well", async () => {
+test("a host that forwards the first responses and then terminates TLS is detected", async () => {
   const pin = await pinned();
   between.behave({ relayed: 2, change: (answer) => answer });
   const { findings } = behindHost(await verify());
@@ -109,7 +109,7 @@ test("a host that lets the first answers pass, and ends TLS after them, is found
   expect(failures).toMatchObject([{ check: "TLS key", expected: pin }]);
 });
 
-test("a client that pins does not say a word to such a host", async () => {
+test("a pinning client sends nothing to a host that terminates TLS", async () => {
   const pin = await pinned();
   const value = await counter();
   between.behave({ relayed: 0, change: (answer) => answer });
@@ -121,7 +121,7 @@ test("a client that pins does not say a word to such a host", async () => {
   expect(await counter()).toBe(value);
 });
 
-test("a call that was recorded cannot be made again", async () => {
+test("a recorded request cannot be replayed", async () => {
   expect(await increment(await pinned())).toMatch(/^HTTP\/1.1 200 /);
   const recording = between.recorded().at(-1) ?? expect.unreachable();
   const value = await counter();
@@ -142,7 +142,7 @@ test("a call that was recorded cannot be made again", async () => {
   expect(await counter()).toBe(value);
 });
 
-test("`connect` leads programs past such a host, also once members have new keys", async () => {
+test("`connect` bypasses a host that terminates TLS, even after members get new keys", async () => {
   const port = basePort + 900;
   const options = ["--root", "dev", "--data-dir", cluster.layout.dataDir, "--port", `${port}`];
   const tunnel = spawn(process.execPath, [program, "connect", ...options]);

@@ -2,7 +2,7 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { retelling } from "../../../scripts/local/network/lies.ts";
+import { falsifyResult } from "../../../scripts/local/network/lies.ts";
 import type { Lie } from "../../../scripts/local/network/rpcProxy.ts";
 import { serves } from "../../../scripts/local/node.ts";
 import { getJson, increment } from "../../support/clients.ts";
@@ -16,9 +16,9 @@ const nobody = `0x${"0d".repeat(20)}` as const;
 
 /** According to each lie, the other members are not valid. */
 const lies: readonly (readonly [check: string, lie: Lie])[] = [
-  ["KMS root", retelling("kmsRoot", () => nobody)],
-  ["app id", retelling("appId", () => nobody)],
-  ["compose hash", retelling("allowedComposeHashes", () => false)],
+  ["KMS root", falsifyResult("kmsRoot", () => nobody)],
+  ["app id", falsifyResult("appId", () => nobody)],
+  ["compose hash", falsifyResult("allowedComposeHashes", () => false)],
 ];
 
 export async function leaderToldToRefuseAll(arena: Arena): Promise<void> {

@@ -59,7 +59,7 @@ async function letsIn(position: number, { identity, proof }: Attacker): Promise<
   return knocker.heard() > 0;
 }
 
-test("a host does not choose what its member believes of the contract", {
+test("a host cannot control its member's view of the contract", {
   timeout: 240_000,
 }, async () => {
   const [member, other] = await arena.followers();

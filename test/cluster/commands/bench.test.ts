@@ -1,6 +1,6 @@
 import { readFileSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { ownersAreKnown } from "../../../scripts/local/network/owner.ts";
+import { canFindSocketOwners } from "../../../scripts/local/network/owner.ts";
 import { attempt } from "../../support/commandLine.ts";
 
 test("a short run measures every load, a failover and the members", async () => {
@@ -35,7 +35,7 @@ test("a short run measures every load, a failover and the members", async () => 
   expect(figures.failovers[0].milliseconds).toHaveLength(1);
 });
 
-test("an overload is measured instead when it is asked for", async () => {
+test("--overload runs only the overload test", async () => {
   const { code, output } = await bench("--seconds", "1", "--warm-up", "1", "--overload", "3");
 
   expect(code, output).toBe(0);
@@ -51,41 +51,38 @@ test("an overload is measured instead when it is asked for", async () => {
   expect(output).toContain("an idle server");
 });
 
-test.runIf(ownersAreKnown)(
-  "the ways to lose a leader are measured instead when that is asked for",
-  async () => {
-    const { code, output } = await bench("--recovery", "1", "--warm-up", "1");
+test.runIf(canFindSocketOwners)("--recovery runs only the recovery test", async () => {
+  const { code, output } = await bench("--recovery", "1", "--warm-up", "1");
 
-    expect(code, output).toBe(0);
-    const file = /written to (.*\.json)/.exec(output)?.[1] ?? "";
-    const { recovery } = JSON.parse(readFileSync(file, "utf8"));
-    rmSync(file);
-    expect(recovery.times).toBe(1);
-    expect(recovery.measured.map(({ fault }: { fault: string }) => fault)).toEqual([
-      "kill -9",
-      "pause",
-      "partition",
-    ]);
-    for (const { recoveries } of recovery.measured) {
-      expect(recoveries).toHaveLength(1);
-      expect(recoveries[0].unavailableMs).toBeGreaterThan(0);
-      expect(recoveries[0].wholeMs).toBeGreaterThan(0);
-    }
-    expect(output).toContain("a proxy in every path");
-  },
-);
+  expect(code, output).toBe(0);
+  const file = /written to (.*\.json)/.exec(output)?.[1] ?? "";
+  const { recovery } = JSON.parse(readFileSync(file, "utf8"));
+  rmSync(file);
+  expect(recovery.times).toBe(1);
+  expect(recovery.measured.map(({ fault }: { fault: string }) => fault)).toEqual([
+    "kill -9",
+    "pause",
+    "partition",
+  ]);
+  for (const { recoveries } of recovery.measured) {
+    expect(recoveries).toHaveLength(1);
+    expect(recoveries[0].unavailableMs).toBeGreaterThan(0);
+    expect(recoveries[0].wholeMs).toBeGreaterThan(0);
+  }
+  expect(output).toContain("a proxy in every path");
+});
 
 test.each([
   ["--overload", "--vs-etcd"],
   ["--overload", "--recovery"],
   ["--recovery", "--failovers", "1"],
-])("what is measured instead of all else goes with no other load: %s %s", async (...options) => {
+])("an exclusive mode cannot be combined with other loads: %s %s", async (...options) => {
   const { code, output } = await bench(...options);
   expect(output).toContain("cannot be used with");
   expect(code).toBe(2);
 });
 
-test("without etcd it says how to get one, before anything starts", async () => {
+test("--vs-etcd without etcd explains how to install it before anything starts", async () => {
   const { code, stdout, stderr } = await attempt(["bench", "--vs-etcd"], { PATH: "/nowhere" });
   const output = stdout + stderr;
   expect(output).toContain("apt-get install --no-install-recommends etcd-server");

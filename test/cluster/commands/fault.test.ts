@@ -12,7 +12,7 @@ import { temporaryFolder } from "../../support/folders.ts";
 const basePort = await findBasePort(3);
 const urlOf = (number: number) => `http://127.0.0.1:${basePort + number - 1}`;
 
-test("a cluster bears each fault in turn, shows it, and counts on", async () => {
+test("a cluster survives each fault in turn, and the command shows its effect", async () => {
   const { place, fault, refused } = await startedPlace(basePort, "--faults");
   expect(await increment(urlOf(1))).toBe(1);
   const { output: status } = await runScript("status", ["--data-dir", place.dataDir]);
@@ -49,14 +49,14 @@ test("a cluster bears each fault in turn, shows it, and counts on", async () => 
   expect(readRecord(layoutOf(place.dataDir).record)?.processes).toHaveLength(5);
 });
 
-test("where nothing runs, the way to start something is named", async () => {
+test("fault explains how to start a cluster if none is running", async () => {
   const dataDir = join(temporaryFolder(), "data");
   const { code, output } = await runScript("fault", ["--data-dir", dataDir, "kill", "leader"]);
   expect(output).toContain(`\`npx dstack-cluster start --data-dir ${dataDir}\``);
   expect(code).toBe(1);
 });
 
-test("wrong usage is exit code 2, help is 0", async () => {
+test("wrong usage exits with 2, and --help with 0", async () => {
   expect((await runScript("fault", ["kill", "five"])).code).toBe(2);
   expect((await runScript("fault", [])).code).toBe(2);
   const help = await runScript("fault", ["--help"]);

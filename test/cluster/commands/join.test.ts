@@ -58,7 +58,7 @@ test("a cluster of one grows to three, and the first ones leave", async () => {
   expect(stillRunning(recordedProcesses(place))).toEqual(["chain", "simulator", "agent3", "node3"]);
 });
 
-test("what cannot leave is named, with who can", async () => {
+test("leave refuses a node that cannot leave, and lists those that can", async () => {
   const place = await freePlace();
   const at = ["--data-dir", place.dataDir];
   await runScript("start", startArgs(place, "--nodes", "2", "--detach"), soonMarked);
@@ -69,12 +69,12 @@ test("what cannot leave is named, with who can", async () => {
   };
   expect(await refused("3")).toContain("node3 is unknown; expected one of node1, node2");
   expect((await runScript("leave", [...at, "2"])).code).toBe(0);
-  expect(await refused("2")).toContain("node2 has left, or never came in; expected one of node1");
+  expect(await refused("2")).toContain("node2 has left, or never joined; expected one of node1");
   expect(await refused("1")).toContain("node1 is the last member that stays");
   expect(numbers(place)).toEqual([1]);
 });
 
-test("a node that cannot run is given up, and its number with it", async () => {
+test("a node that fails to start is abandoned, and its number is not reused", async () => {
   const place = await freePlace();
   const at = ["--data-dir", place.dataDir];
   await runScript("start", startArgs(place, "--nodes", "1", "--detach"), soonMarked);
@@ -88,7 +88,7 @@ test("a node that cannot run is given up, and its number with it", async () => {
   await writeFile(layoutOf(place.dataDir).nodeDir("node2"), "no directory");
   const crippled = await runScript("join", at);
   expect(crippled.output).toContain("node2 ended with exit code 2");
-  expect(crippled.output).toMatch(/node2 +did not come in, and is given up/);
+  expect(crippled.output).toMatch(/node2 +did not join, and was removed/);
   expect(crippled.code).toBe(1);
   expect(numbers(place)).toEqual([1]);
   expect(stillRunning(recordedProcesses(place))).toEqual(["chain", "simulator", "node1"]);
@@ -109,7 +109,7 @@ test.for([
   expect(code).toBe(2);
 });
 
-test("where nothing runs, the way to start something is named", async () => {
+test("join explains how to start a cluster if none is running", async () => {
   const { dataDir } = await freePlace();
   const { code, output } = await runScript("join", ["--data-dir", dataDir]);
   expect(output).toContain(`\`npx dstack-cluster start --data-dir ${dataDir}\``);

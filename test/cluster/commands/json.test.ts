@@ -4,7 +4,7 @@ import { answerOf } from "../../support/commandLine.ts";
 
 const run = (...args: readonly string[]) => answerOf<Record<string, unknown>>(args);
 
-test("each command tells what the next one needs", async () => {
+test("each command's JSON output has what the next command needs", async () => {
   const place = await freePlace();
   const at = ["--data-dir", place.dataDir];
   const url = (number: number) => `http://127.0.0.1:${place.basePort + number - 1}`;

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { type Sample, seriesNames } from "../../../scripts/lab/soak/series.ts";
-import { becomes } from "../../../scripts/lib/wait.ts";
+import { pollUntil } from "../../../scripts/lib/wait.ts";
 import { launchScript } from "../../scripts/commands/start/command.ts";
 
 const timeoutMs = 300_000;
@@ -35,9 +35,9 @@ test("a short run samples every node, restarts them, and accounts for every writ
   expect(existsSync(join(out, "cluster"))).toBe(code !== 0);
 });
 
-test("Ctrl-C ends it early, with its report", async () => {
+test("Ctrl-C ends a run early, and still prints the report", async () => {
   const { child, ended } = soak("--nodes", "1", "--sample-every", "0.2");
-  const sampled = becomes(() => samplesIn(out).length >= 3, timeoutMs);
+  const sampled = pollUntil(() => samplesIn(out).length >= 3, timeoutMs);
   // If it ends before, its output says why.
   expect(await Promise.race([sampled, ended])).toBe(true);
   child.kill("SIGINT");
@@ -47,7 +47,7 @@ test("Ctrl-C ends it early, with its report", async () => {
   expect(readFileSync(join(out, "report.txt"), "utf8")).toContain("resident memory");
 });
 
-test("a wrong option is named", async () => {
+test("an invalid option is reported", async () => {
   const { code, output } = await soak("--hours", "0").ended;
   expect(output).toContain("Expected a number above 0");
   expect(code).toBe(2);

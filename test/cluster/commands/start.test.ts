@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import { rm, writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
-import { identityOf } from "../../../scripts/lib/identity.ts";
-import { becomes } from "../../../scripts/lib/wait.ts";
+import { identifyProcess } from "../../../scripts/lib/identity.ts";
+import { pollUntil } from "../../../scripts/lib/wait.ts";
 import { layoutOf } from "../../../scripts/target/layout.ts";
 import { get } from "../../../scripts/target/request.ts";
 import {
@@ -18,7 +18,7 @@ import {
 } from "../../scripts/commands/start/command.ts";
 import { patienceMs } from "../../support/patience.ts";
 
-test("a cluster counts until Ctrl-C, and goes on counting at the next start", async () => {
+test("a cluster runs until Ctrl-C, and keeps its counter at the next start", async () => {
   const place = await freePlace();
   const urls = [0, 1, 2].map((position) => `http://127.0.0.1:${place.basePort + position}`);
   const first = launchScript("start", startArgs(place));
@@ -54,7 +54,7 @@ test("a cluster counts until Ctrl-C, and goes on counting at the next start", as
   expect(await increment(`http://127.0.0.1:${basePort + 2}`)).toBe(5);
 });
 
-test("a cluster that was started with TLS speaks it at the next start as well, and loses a member", async () => {
+test("a cluster started with TLS keeps it at the next start, and a member can leave", async () => {
   const place = await freePlace(2);
   const url = `https://127.0.0.1:${place.basePort}`;
   const first = launchScript("start", startArgs(place, "--nodes", "2", "--tls"));
@@ -79,7 +79,7 @@ test("a cluster that was started with TLS speaks it at the next start as well, a
   expect(plain.output()).toContain(`curl -X POST ${url.replace("https", "http")}/increment`);
 });
 
-test("what a killed starter leaves behind is named by the next start, and ended by stop", async () => {
+test("processes left by a killed starter are reported by the next start, and ended by stop", async () => {
   const place = await freePlace();
   const own = { SUSPECT_AFTER_MS: "2000" };
   const detached = await runScript("start", startArgs(place, "--nodes", "1", "--detach"), own);
@@ -95,7 +95,7 @@ test("what a killed starter leaves behind is named by the next start, and ended 
 
   const starter = Number(/starter, pid (\d+)/.exec(again.output)?.[1]);
   process.kill(starter, "SIGKILL");
-  expect(await becomes(() => identityOf(starter) === null, patienceMs)).toBe(true);
+  expect(await pollUntil(() => identifyProcess(starter) === null, patienceMs)).toBe(true);
   const afterKill = await runScript("start", startArgs(place));
   expect(afterKill.output).toMatch(/was killed and left behind: chain \(pid \d+\), .*node1 \(pid/);
   expect(afterKill.output).toContain(`npx dstack-cluster stop --data-dir ${place.dataDir}`);
@@ -154,10 +154,10 @@ test("a start whose shell is killed stops by itself", async () => {
   // With a second command, the shell remains the parent process, like under npm.
   const shell = spawn("sh", ["-c", `${script.join(" ")}; true`], { stdio: "ignore" });
   const served = () => recordedProcesses(place).some(({ name }) => name === "node1");
-  expect(await becomes(served, 60_000)).toBe(true);
+  expect(await pollUntil(served, 60_000)).toBe(true);
   const processes = recordedProcesses(place);
 
   shell.kill("SIGKILL");
 
-  expect(await becomes(() => stillRunning(processes).length === 0, patienceMs)).toBe(true);
+  expect(await pollUntil(() => stillRunning(processes).length === 0, patienceMs)).toBe(true);
 });

@@ -34,7 +34,7 @@ async function usedPlace(change: Partial<ClusterRecord> = {}): Promise<Place> {
   return place;
 }
 
-test("every port in use is named before anything starts", async () => {
+test("every port in use is reported before anything starts", async () => {
   const place = await freePlace();
   const chain = chainPortOf(place.basePort);
   const { peer } = nodePortsOf(place.basePort, 2);
@@ -49,7 +49,7 @@ test("every port in use is named before anything starts", async () => {
   expect(existsSync(place.dataDir)).toBe(false);
 });
 
-test("a missing anvil is named before anything starts", async () => {
+test("a missing anvil is reported before anything starts", async () => {
   const place = await freePlace();
   const { code, output } = await runScript("start", startArgs(place), { ANVIL: "/no/anvil" });
   expect(output).toContain("/no/anvil (from ANVIL) is not a program");
@@ -57,7 +57,7 @@ test("a missing anvil is named before anything starts", async () => {
   expect(existsSync(place.dataDir)).toBe(false);
 });
 
-test("another number of nodes than the data hold is refused", async () => {
+test("a node count that differs from the data directory's is refused", async () => {
   const place = await usedPlace();
   const { code, output } = await runScript("start", startArgs(place, "--nodes", "5"));
   expect(output).toMatch(/holds a cluster of 3 \(node1, node3, node4\), not of 5: /);
@@ -79,7 +79,7 @@ test("the pid of a process that is long gone does not stop a start", async () =>
   expect(stopped.output).toContain("nothing runs on");
 });
 
-test("a damaged record is named, with the way out", async () => {
+test("a damaged record is reported with a remedy", async () => {
   const place = await usedPlace();
   await writeFile(layoutOf(place.dataDir).record, '{"format":1');
   const { code, output } = await runScript("start", startArgs(place));
@@ -87,7 +87,7 @@ test("a damaged record is named, with the way out", async () => {
   expect(code).toBe(1);
 });
 
-test("a record of another version is named as such, with the way out", async () => {
+test("a record in another format version is reported with a remedy", async () => {
   const place = await usedPlace();
   await writeFile(layoutOf(place.dataDir).record, '{"format":1,"nodeCount":3}');
   const { code, output } = await runScript("start", startArgs(place));
@@ -95,7 +95,7 @@ test("a record of another version is named as such, with the way out", async () 
   expect(code).toBe(1);
 });
 
-test("--fresh empties no directory that holds something else", async () => {
+test("--fresh refuses to empty a directory that has foreign files", async () => {
   const place = await usedPlace();
   const letter = join(place.dataDir, "letter.txt");
   await writeFile(letter, "dear");
@@ -122,7 +122,7 @@ test.for([
   expect(code).toBe(2);
 });
 
-test("a missing file of SERVICES is told before anything starts", async () => {
+test("a missing SERVICES file is reported before anything starts", async () => {
   const { code, output } = await runScript("start", [], { SERVICES: "flgas.ts" });
   expect(output).toContain("SERVICES: expected a file, and flgas.ts is none here");
   expect(code).toBe(2);

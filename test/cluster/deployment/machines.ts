@@ -57,7 +57,7 @@ export async function startMachines(deployment: string, contract: string): Promi
     const running = await startProcess({
       command: process.execPath,
       args: ["node/src/main.ts"],
-      ready: /told who this node is/,
+      ready: /reported this node's identity/,
       env: { ...compileCacheEnvironment, ...environment },
     });
     return { environment, running };

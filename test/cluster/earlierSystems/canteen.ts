@@ -44,12 +44,12 @@ export const canteen: readonly Row[] = [
       await order("remove", "shop");
       await shows("/api/v1/deployments/shop", { status: 404 });
     },
-    elsewhere("test/cluster/deploymentBook.test.ts", "what the book's owner deploys, scales"),
+    elsewhere("test/cluster/deploymentBook.test.ts", "members apply the book owner's deploy"),
   ),
   row(
     "C3",
     "members run containers",
-    elsewhere(replicas, "three replicas of an image that was built"),
+    elsewhere(replicas, "three replicas of a locally built image"),
   ),
   row(
     "C4",
@@ -101,7 +101,7 @@ export const canteen: readonly Row[] = [
       });
       await order("remove", "mill");
     },
-    elsewhere(replicas, "a member that is killed is replaced"),
+    elsewhere(replicas, "a killed member's replica is replaced"),
   ),
   row("C10", "a client library calls the members", async () => {
     const client = createClient({ members: [urlOf(here)] }).service<typeof counter>();
@@ -111,7 +111,7 @@ export const canteen: readonly Row[] = [
   row(
     "C11",
     "images are pulled and started, and their health is watched",
-    elsewhere(replicas, "one that is unhealthy is started anew"),
+    elsewhere(replicas, "an unhealthy replica is restarted"),
     elsewhere("test/containers/deployments/registry.test.ts", "what a registry does not have"),
   ),
   row("C12", "/status names the node, as the others know it", async () => {
@@ -127,7 +127,7 @@ export const canteen: readonly Row[] = [
     async () => {
       expect(await read("/containers")).toEqual([]);
     },
-    elsewhere(replicas, "three replicas of an image that was built"),
+    elsewhere(replicas, "three replicas of a locally built image"),
   ),
   row("C15", "/deploy and /undeploy act by hand", async () => {
     await call("POST /deploy", { image: "nginx:latest", resources: { memory_mb: 96 } });
@@ -151,7 +151,7 @@ export const canteen: readonly Row[] = [
     },
     elsewhere("test/node/config/config.test.ts", "all problems come at once"),
     elsewhere("test/scripts/operations/doctor/local.test.ts", "a socket without an engine is ill"),
-    elsewhere("test/cluster/deploy.test.ts", "the doctor says what is ill in one line"),
+    elsewhere("test/cluster/deploy.test.ts", "doctor reports each failed check"),
   ),
   row("C17", "debug logging adds lines", async () => {
     const headers = { "x-request-id": "find-me" };

@@ -122,7 +122,7 @@ export const distributedCounter: readonly Row[] = [
   row(
     "D14",
     "one command starts three nodes",
-    elsewhere("test/cluster/commands/start.test.ts", "a cluster counts until Ctrl-C"),
+    elsewhere("test/cluster/commands/start.test.ts", "a cluster runs until Ctrl-C"),
   ),
   row("D15", "one command tests the cluster", async () => {
     await soon(async () => (await status(local())).exitCode).toBe(0);
@@ -135,7 +135,7 @@ export const distributedCounter: readonly Row[] = [
   row(
     "D17",
     "failures are simulated by a command",
-    elsewhere("test/cluster/commands/fault.test.ts", "a cluster bears each fault in turn"),
+    elsewhere("test/cluster/commands/fault.test.ts", "a cluster survives each fault in turn"),
   ),
   row(
     "D18",

@@ -65,7 +65,7 @@ for (const { system, row } of cases) {
   });
 }
 
-test("only a member with SNAKE_CASE answers with those names too", async () => {
+test("only a member with SNAKE_CASE adds snake_case names to responses", async () => {
   const [{ id, address }, { key }] = [await doneJob(), newKey()];
   for (const [path, name] of [
     [`/api/v1/jobs/${id}`, "requirements.memory_mb"],
@@ -87,7 +87,7 @@ test("only a member with SNAKE_CASE answers with those names too", async () => {
   );
 });
 
-test("with permissions on, another name opens nothing", () =>
+test("with permissions on, a route's alias grants no extra access", () =>
   withPermissions(async ({ anna }) => {
     const filled = (route: string) =>
       route

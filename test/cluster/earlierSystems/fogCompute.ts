@@ -341,10 +341,7 @@ export const fogCompute: readonly Row[] = [
       expect(await burst((nth) => `192.0.2.${nth}`)).not.toContain(429);
       await soon(() => burst(() => "192.0.2.99")).toContain(429);
     },
-    elsewhere(
-      "test/cluster/commands/start.test.ts",
-      "a cluster that was started with TLS speaks it",
-    ),
+    elsewhere("test/cluster/commands/start.test.ts", "a cluster started with TLS keeps it"),
   ),
   row(
     "F31",

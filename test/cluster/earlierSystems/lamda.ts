@@ -129,12 +129,15 @@ export const lamda: readonly Row[] = [
   row(
     "L12",
     "docker compose starts a cluster",
-    elsewhere("test/containers/compose.test.ts", "a cluster of containers counts at every node"),
+    elsewhere(
+      "test/containers/compose.test.ts",
+      "every node of a Compose cluster accepts increments",
+    ),
   ),
   row(
     "L13",
     "there is a unit for systemd",
-    elsewhere("test/compose/systemd.test.ts", "the unit starts the node's program"),
+    elsewhere("test/compose/systemd.test.ts", "the unit starts the node"),
   ),
   row("L14", "/api/nodes finds providers by GPU, its memory in GB, and reputation", async () => {
     const { address } = await newWorker({ gpu_model: "RTX 4090", vram_mb: 24_576 });

@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import * as ContractAddress from "ox/ContractAddress";
 import { expect } from "vitest";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { signCall } from "../../../node/src/services/signed.ts";
 import {
   followDeploymentBook,
@@ -87,7 +87,7 @@ export const urlOf = (position: number): string => cluster.nodes[position]?.url 
 export const logDir = (): string => join(dataDir ?? "", "own-logs");
 export const logOf = (position: number): string =>
   readFileSync(cluster.nodes[position]?.logFile ?? "", "utf8");
-export const chain = () => rpcEndpoint(cluster.rpcUrl, 0, 30_000);
+export const chain = () => createRpcEndpoint(cluster.rpcUrl, 0, 30_000);
 
 /** Answers are read as their clients read them: without types. */
 export type Json = ReturnType<typeof JSON.parse>;

@@ -7,12 +7,12 @@ import { expect, onTestFinished, TestRunner, vi } from "vitest";
 import { WebSocket } from "ws";
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
-import { addressOf } from "../../../node/src/services/signed.ts";
+import { signerAddress } from "../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
 import { main as doctor } from "../../../scripts/commands/doctor/main.ts";
 import { developer, developmentBookCreation } from "../../../scripts/contracts/deploymentBook.ts";
 import { computeJobAddresses } from "../../../scripts/contracts/jobBook.ts";
-import { receiptOf } from "../../../scripts/lib/viem.ts";
+import { waitForReceipt } from "../../../scripts/lib/viem.ts";
 import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operations/jobs/account.ts";
 import { fundJob } from "../../../scripts/operations/jobs/book.ts";
 import { settleJob } from "../../../scripts/operations/jobs/settleJob.ts";
@@ -43,7 +43,7 @@ let keys = 0;
 export function newKey() {
   keys += 1;
   const key = Hash.keccak256(Hex.fromNumber(keys));
-  return { key, address: addressOf(key) };
+  return { key, address: signerAddress(key) };
 }
 
 export const creator = newKey();
@@ -150,7 +150,9 @@ export async function transact(...transactions: readonly object[]): Promise<void
     // An estimate may be too low a second later, when votes need a checkpoint more.
     const sent = { from: developer, gas: Hex.fromNumber(1_000_000), ...transaction };
     const hash = await chain().call("eth_sendTransaction", [sent]);
-    expect(await receiptOf(chain(), hash as Hex.Hex, 60_000)).toMatchObject({ status: "success" });
+    expect(await waitForReceipt(chain(), hash as Hex.Hex, 60_000)).toMatchObject({
+      status: "success",
+    });
   }
 }
 

@@ -352,7 +352,7 @@ export const veriframe: readonly Row[] = [
   row(
     "V29",
     "there is an image of a node",
-    elsewhere("test/containers/node.test.ts", "it holds a node, and nothing that makes up"),
+    elsewhere("test/containers/node.test.ts", "the node image contains no simulator"),
   ),
   row(
     "V30",

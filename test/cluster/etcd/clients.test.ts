@@ -22,7 +22,7 @@ afterAll(() => {
   for (const each of clients) each.close();
 });
 
-test("what one member was told, every member answers", async () => {
+test("a write to one member is readable at every member", async () => {
   const [first, second, third] = [client(0), client(1), client(2)];
   await first.put("config/a").value("1");
   await second.put("config/b").value("ü\0");
@@ -34,7 +34,7 @@ test("what one member was told, every member answers", async () => {
   expect(await first.get("config/a").string()).toBeNull();
 });
 
-test("of two that want the same, one gets it", async () => {
+test("exactly one of two competing transactions succeeds", async () => {
   const take = (position: number) =>
     client(position)
       .if("owner", "Create", "==", 0)
@@ -44,7 +44,7 @@ test("of two that want the same, one gets it", async () => {
   expect(taken.filter(({ succeeded }) => succeeded)).toHaveLength(1);
 });
 
-test("a lock is held by one at a time, and a leader's end elects the next", async () => {
+test("a lock has one holder at a time, and an election moves on when its leader ends", async () => {
   const holders: number[] = [];
   let holding = 0;
   const work = async (position: number) => {
@@ -76,7 +76,7 @@ test("a lock is held by one at a time, and a leader's end elects the next", asyn
   await next.resign();
 });
 
-test("what hangs on a lease goes with it, while a client that lives keeps its own", async () => {
+test("keys expire with their lease, while a live client keeps its lease", async () => {
   const short = await promisify(setImmediate)().then(() =>
     client(0).lease(2, { autoKeepAlive: false }),
   );
@@ -133,7 +133,7 @@ async function post<Answer>(position: number, path: string, body: object): Promi
   return response?.ok ? ((await response.json()) as Answer) : null;
 }
 
-test("after the leader restarts, it answers from no earlier state, and a long lease keeps its time", async () => {
+test("a restarted leader serves no stale state, and a long lease keeps its remaining time", async () => {
   type Headed = { readonly header: { readonly revision: string } };
   const leader = await leaderPosition(cluster);
   const lease = { ID: 3_600, TTL: 3_600 };
@@ -182,7 +182,7 @@ const hasEtcdctl = await execute("etcdctl", ["version"]).then(
   () => false,
 );
 
-test.skipIf(!hasEtcdctl)("etcdctl does all that it is for", async () => {
+test.skipIf(!hasEtcdctl)("etcdctl's main commands work", async () => {
   const run = async (args: readonly string[], input = "") => {
     const endpoints = `--endpoints=${urls()
       .map((url) => new URL(url).host)

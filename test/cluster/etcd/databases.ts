@@ -4,7 +4,7 @@ import { chownSync, mkdirSync, openSync, readFileSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { promisify } from "node:util";
 import pg from "pg";
-import { becomes } from "../../../scripts/lib/wait.ts";
+import { pollUntil } from "../../../scripts/lib/wait.ts";
 import { findPostgres, type Postgres } from "../../support/postgres.ts";
 
 const host = "127.0.0.1";
@@ -107,7 +107,7 @@ export function createDatabases(
       },
       async kill() {
         strike();
-        await becomes(() => postmasterIn(place.dir) === null, endMsMax);
+        await pollUntil(() => postmasterIn(place.dir) === null, endMsMax);
       },
       isPrimary: () =>
         ask("select pg_is_in_recovery()").then(

@@ -59,25 +59,28 @@ test("a large value goes through a follower to a reader and a watcher at another
   for (const client of [writer, reader]) client.close();
 });
 
-test.skipIf(!hasEtcdctl)("a lock of etcdctl and one by JSON exclude each other", async () => {
-  const [first = "", second = ""] = urls();
-  const name = base64("work");
-  const { key } = await post(first, "lock/lock", { name });
-  const leaving = new AbortController();
-  const left = post(second, "lock/lock", { name }, leaving.signal);
-  const all = { key: base64("work/"), range_end: base64("work0"), count_only: true };
-  const count = async () => Number((await post(first, "kv/range", all)).count ?? 0);
-  await expect.poll(count, patience).toBe(2);
-  leaving.abort();
-  await expect(left).rejects.toThrow("abort");
-  await expect.poll(count, patience).toBe(1);
-  const held = etcdctl(["lock", "work", "echo", "held"]);
-  await expect.poll(count, patience).toBe(2);
-  await post(second, "lock/unlock", { key });
-  expect(await held).toBe("held");
-});
+test.skipIf(!hasEtcdctl)(
+  "a lock taken by etcdctl and one taken over JSON exclude each other",
+  async () => {
+    const [first = "", second = ""] = urls();
+    const name = base64("work");
+    const { key } = await post(first, "lock/lock", { name });
+    const leaving = new AbortController();
+    const left = post(second, "lock/lock", { name }, leaving.signal);
+    const all = { key: base64("work/"), range_end: base64("work0"), count_only: true };
+    const count = async () => Number((await post(first, "kv/range", all)).count ?? 0);
+    await expect.poll(count, patience).toBe(2);
+    leaving.abort();
+    await expect(left).rejects.toThrow("abort");
+    await expect.poll(count, patience).toBe(1);
+    const held = etcdctl(["lock", "work", "echo", "held"]);
+    await expect.poll(count, patience).toBe(2);
+    await post(second, "lock/unlock", { key });
+    expect(await held).toBe("held");
+  },
+);
 
-test.skipIf(!hasEtcdctl)("an election by etcdctl is observed by JSON", async () => {
+test.skipIf(!hasEtcdctl)("an election by etcdctl can be observed over JSON", async () => {
   const child = spawn("etcdctl", argumentsFor(["elect", "head", "one"]), { env: environment });
   let output = "";
   child.stdout.on("data", (piece: Buffer) => {
@@ -94,27 +97,30 @@ test.skipIf(!hasEtcdctl)("an election by etcdctl is observed by JSON", async () 
   expect(await leader()).toMatchObject({ value: base64("two") });
 });
 
-test.skipIf(!hasEtcdctl)("members are compared, copied, and lead in turn", async () => {
-  const hashes = (await etcdctl(["endpoint", "hashkv"]))
-    .split("\n")
-    .map((line) => line.split(", "));
-  expect(hashes).toHaveLength(3);
-  expect(new Set(hashes.map(([, hash]) => hash)).size).toBe(1);
+test.skipIf(!hasEtcdctl)(
+  "etcdctl compares members' hashes, saves a snapshot, and moves the leader",
+  async () => {
+    const hashes = (await etcdctl(["endpoint", "hashkv"]))
+      .split("\n")
+      .map((line) => line.split(", "));
+    expect(hashes).toHaveLength(3);
+    expect(new Set(hashes.map(([, hash]) => hash)).size).toBe(1);
 
-  const file = join(cluster.layout.dataDir, "copy.db");
-  await etcdctl(["snapshot", "save", file], urls().slice(1, 2));
-  expect((await stat(file)).size % 512).toBe(32);
+    const file = join(cluster.layout.dataDir, "copy.db");
+    await etcdctl(["snapshot", "save", file], urls().slice(1, 2));
+    expect((await stat(file)).size % 512).toBe(32);
 
-  const before = await leaderUrl();
-  const successor = urls().find((url) => url !== before) ?? "";
-  const [, id = ""] = (await etcdctl(["endpoint", "status"], [successor])).split(", ");
-  expect(await etcdctl(["move-leader", id])).toContain("Leadership transferred");
-  await expect.poll(leaderUrl, patience).toBe(successor);
-  await expect(etcdctl(["move-leader", "1234"])).rejects.toThrow("bad leader transferee");
-});
+    const before = await leaderUrl();
+    const successor = urls().find((url) => url !== before) ?? "";
+    const [, id = ""] = (await etcdctl(["endpoint", "status"], [successor])).split(", ");
+    expect(await etcdctl(["move-leader", id])).toContain("Leadership transferred");
+    await expect.poll(leaderUrl, patience).toBe(successor);
+    await expect(etcdctl(["move-leader", "1234"])).rejects.toThrow("bad leader transferee");
+  },
+);
 
 test.skipIf(!hasEtcdctl)(
-  "whoever asks too often by HTTP is refused by gRPC, and keeps a watch",
+  "a client over the rate limit on HTTP is also refused on gRPC, but keeps its watch",
   async () => {
     const [url = ""] = urls();
     let isOver = false;

@@ -25,7 +25,7 @@ async function tokenOf(name: string, password: string, position = 0): Promise<st
   return (JSON.parse(text) as { token: string }).token;
 }
 
-test("nobody has any right before root has given one, and a stranger never", async () => {
+test("users have no rights until root grants them, and anonymous clients never do", async () => {
   const key = base64("secrets/db");
   expect(await call("kv/range", { key })).toMatchObject({ status: 400 });
   expect((await call("auth/authenticate", { name: "root", password: "guess" })).status).toBe(400);
@@ -58,7 +58,7 @@ test("nobody has any right before root has given one, and a stranger never", asy
   }
 });
 
-test("the contract's owner is root at every member, by its wallet alone", async () => {
+test("the contract's owner signs in as root at every member with only its wallet", async () => {
   // The first account of every development chain, which deployed the contract.
   const owner = mnemonicToAccount("test test test test test test test test test test test junk");
   const login = async (body: object) => {
@@ -71,7 +71,7 @@ test("the contract's owner is root at every member, by its wallet alone", async 
   expect((await call("auth/user/list", {}, token, 2)).text).toContain('"users":["ada","root"]');
 });
 
-test("there is no way around a missing permission", async () => {
+test("no request bypasses a missing permission", async () => {
   const ada = await tokenOf("ada", "lovelace", 1);
   const key = base64("secrets/db");
   const own = base64("app/a");
@@ -106,7 +106,7 @@ test("there is no way around a missing permission", async () => {
   expect((await call("kv/range", { key: own }, `${ada}x`)).status).toBe(401);
 });
 
-test("a lease is renewed, and members are told, whatever became of the token", async () => {
+test("lease renewal and the member list work without a valid token", async () => {
   const ada = await tokenOf("ada", "lovelace", 1);
   expect((await call("lease/grant", { ID: "7", TTL: "600" }, ada)).status).toBe(200);
   for (const token of ["", `${ada}x`]) {
@@ -116,7 +116,7 @@ test("a lease is renewed, and members are told, whatever became of the token", a
   }
 });
 
-test("neither the log nor a receipt tells a value to who may not read it", async () => {
+test("neither the log nor a receipt reveals a value to a user who may not read it", async () => {
   const shown = async (path: string, token = "") => {
     const response = await fetch(`${urlAt(1)}${path}`, { headers: { authorization: token } });
     return { status: response.status, text: await response.text() };
@@ -155,7 +155,7 @@ test("neither the log nor a receipt tells a value to who may not read it", async
   expect((await fetch(`${urlAt(0)}/increment`, { method: "POST" })).status).toBe(401);
 });
 
-test("a watch ends with the right to it, and a client that signs in needs no more than its password", async () => {
+test("a watch ends when its permission is revoked, and a client needs only its password", async () => {
   const hosts = [0, 1, 2].map(urlAt);
   const auth = { username: "ada", password: "lovelace" };
   const ada = new Etcd3({ hosts, auth });

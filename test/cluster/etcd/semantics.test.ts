@@ -68,7 +68,7 @@ async function ask(url: string, [path, body]: Call) {
   return { status, answer: plain(await response.text()) };
 }
 
-test.skipIf(etcdProgram() === null)("every answer is etcd's own", async () => {
+test.skipIf(etcdProgram() === null)("every response equals etcd's", async () => {
   const leader = await leaderSeenBy(cluster.nodes[0]?.url ?? "");
   const theirs = new URL(etcd?.write(await etcd.leader()).url ?? "").origin;
   // Comes last, because such a lease ends after two seconds: earlier, each cluster would end it between other calls.

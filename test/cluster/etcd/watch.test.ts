@@ -13,7 +13,7 @@ import { callEtcd } from "../../../scripts/lab/chaos/clients/etcd.ts";
 import { watchWithFailover } from "../../../scripts/lab/chaos/clients/storeClients.ts";
 import { createChanges } from "../../../scripts/lab/chaos/judge/changes.ts";
 import { encodeValue } from "../../../scripts/lab/chaos/largeValues.ts";
-import { becomes } from "../../../scripts/lib/wait.ts";
+import { pollUntil } from "../../../scripts/lib/wait.ts";
 import { leaderPosition, useCluster } from "../../support/cluster.ts";
 
 const patience = { timeout: 60_000, interval: 50 };
@@ -37,7 +37,7 @@ async function write(nth: number): Promise<void> {
   );
   const guard = create(compare, { target: "VERSION", key: counted, version: nth - 1 });
   let at = nth;
-  const isWritten = await becomes(async () => {
+  const isWritten = await pollUntil(async () => {
     at += 1;
     const url = cluster.nodes[at % cluster.nodes.length]?.url ?? "";
     const { outcome } = await callEtcd(url, txn, { compare: [guard], success });
@@ -51,7 +51,7 @@ async function killAndRestart(position: number): Promise<void> {
   await cluster.restart(position);
 }
 
-test("100,000 changes reach each watch once, in order, over lost leaders and members", async () => {
+test("100,000 changes reach each watch once and in order, despite leader and member failures", async () => {
   const { nodes } = cluster;
   const changes = createChanges();
   const over = new AbortController();

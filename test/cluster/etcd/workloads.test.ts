@@ -64,7 +64,7 @@ async function workloadHere() {
   return { user, change };
 }
 
-test("a workload reads and writes what the contract's owner gave to its code, while that is so", async () => {
+test("a workload has the access that the contract's owner granted, until it is revoked", async () => {
   const { token } = JSON.parse(
     await call("auth/authenticate", { name: "root", password: "of the measured text" }, {}),
   ) as { token: string };
@@ -90,7 +90,7 @@ test("a workload reads and writes what the contract's owner gave to its code, wh
   await expect.poll(() => put("shop/a"), patience).toContain("user name is empty");
 });
 
-test("a worker that is such a workload is verified by its quote, while that is so", async () => {
+test("a worker admitted as a workload is verified by its quote, until its role is revoked", async () => {
   const { user, change } = await workloadHere();
   await change("--role", "worker");
   await expect.poll(admit, patience).toBe("admitted");

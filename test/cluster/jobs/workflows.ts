@@ -8,12 +8,12 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { addressOf } from "../../../node/src/services/signed.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { signerAddress } from "../../../node/src/services/signed.ts";
 import { main as job } from "../../../scripts/commands/job/main.ts";
 import { tick } from "../../../scripts/commands/start/clock.ts";
-import { keyIn } from "../../../scripts/lib/key.ts";
-import { headOf } from "../../../scripts/local/chain/blocks.ts";
+import { loadOrCreateKey } from "../../../scripts/lib/key.ts";
+import { fetchBlockNumber } from "../../../scripts/local/chain/blocks.ts";
 import { openJobs } from "../../../scripts/operations/jobs/open.ts";
 import { createWasmProgram } from "../../../scripts/operations/worker/wasm.ts";
 import { runWorker } from "../../../scripts/operations/worker/worker.ts";
@@ -70,10 +70,10 @@ async function pipeline(cluster: Cluster): Promise<void> {
   const after = ["--after", first, "--after-state", "submitted"];
   const second = await post("--module", words, ...after, "--command", `${first}/mandelbrot.bmp`);
 
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
-  const head = await headOf(rpc);
+  const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+  const head = await fetchBlockNumber(rpc);
   await tick(cluster, rpc);
-  expect(await headOf(rpc)).toBeGreaterThan(head);
+  expect(await fetchBlockNumber(rpc)).toBeGreaterThan(head);
 
   const { market, content } = await open("renderer.key");
   const { signal } = new AbortController();
@@ -174,7 +174,7 @@ async function phone(cluster: Cluster): Promise<void> {
   await page.getByText(`${id}: done`).waitFor(patience);
   await page.getByRole("button", { name: "Stop" }).click();
   await page.getByText("Stopped.").waitFor();
-  const worker = addressOf(await page.evaluate<string>("'0x' + localStorage.workerKey"));
+  const worker = signerAddress(await page.evaluate<string>("'0x' + localStorage.workerKey"));
   const shown = await run<{ result: string[] }>("show", id);
   expect(shown).toMatchObject({ worker, resultNames: ["mandelbrot.bmp"] });
   const size = `fetch("/ipfs/${shown.result[0]}").then((got) => got.blob()).then(createImageBitmap).then(({ width, height }) => [width, height])`;
@@ -192,7 +192,7 @@ async function nats(cluster: Cluster): Promise<void> {
   const port = await started(natsServer, ["--addr", "127.0.0.1", "--port", "-1"], listening);
   const socket = connect(Number(port), "127.0.0.1").on("error", () => undefined);
   onTestFinished(() => void socket.destroy());
-  const subject = `jobs.dispatch.${addressOf(await keyIn(file("bridge.key")))}`;
+  const subject = `jobs.dispatch.${signerAddress(await loadOrCreateKey(file("bridge.key")))}`;
   socket.write(`CONNECT {"verbose":false}\r\nSUB ${subject} 1\r\n`);
   let inbox = "";
   createInterface(socket).on("line", (line) => {

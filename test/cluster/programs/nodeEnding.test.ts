@@ -44,7 +44,7 @@ async function endOf({ child, output }: Started): Promise<readonly [unknown, str
   return [code ?? signal, output()];
 }
 
-test("who asks a node to stop while it starts finds it gone in order", async () => {
+test("a node that is stopped during start-up exits cleanly", async () => {
   for (const said of ['"starting"', "waiting for the guest agent"]) {
     const node = await start({});
     const ended = endOf(node);
@@ -54,7 +54,7 @@ test("who asks a node to stop while it starts finds it gone in order", async () 
   }
 });
 
-test("a guest agent that takes the call and never answers does not keep a node from ending", async () => {
+test("a guest agent that hangs does not keep a node from exiting", async () => {
   const agent = createServer();
   const port = await listenLocally(agent);
   const node = await start({ DSTACK_SIMULATOR_ENDPOINT: `http://127.0.0.1:${port}` });
@@ -64,7 +64,7 @@ test("a guest agent that takes the call and never answers does not keep a node f
   expect(await ended).toEqual([0, expect.stringContaining("asked to stop")]);
 });
 
-test("all that is wrong with variables and the files they name is told at once, with exit code 2", async () => {
+test("all invalid variables and files are reported together, with exit code 2", async () => {
   const [code, output] = await endOf(
     await start({ HTTP_PORT: "web", ATTESTATION_ROOT: "/none/root", TLS_CERT: "/none/a" }),
   );
@@ -78,7 +78,7 @@ test("all that is wrong with variables and the files they name is told at once, 
   ]);
 });
 
-test("a folder that cannot be made and a port that is taken are told, with exit code 2", async () => {
+test("an unusable folder and a port in use are reported, with exit code 2", async () => {
   // Here Linux says "no such folder" about a name in a folder that exists.
   expect(await endOf(await start({ DATA_DIR: "/proc/none" }))).toEqual([
     2,

@@ -33,7 +33,7 @@ async function statusOf(
   const node = await startProcess({
     command: process.execPath,
     args: ["node/src/main.ts"],
-    ready: /"the guest agent told who this node is"/,
+    ready: /"the guest agent reported this node's identity"/,
     env: {
       ...compileCacheEnvironment,
       RPC_URLS: `http://127.0.0.1:${chain}`,
@@ -55,7 +55,7 @@ async function statusOf(
   return await status();
 }
 
-test("a node whose measured text lets the host choose whom it believes takes no part, and says so", async () => {
+test("a node refuses to join, and reports why, if its measured configuration lets the host choose RPC endpoints", async () => {
   const allowed_envs = ["ENDPOINT", "RPC_URLS", "RPC_QUORUM"];
   expect((await statusOf({ allowed_envs })).waitingFor).toBe(
     "nothing: its app-compose.json lets the host set RPC_URLS, RPC_QUORUM (allowed_envs); " +
@@ -63,13 +63,13 @@ test("a node whose measured text lets the host choose whom it believes takes no 
   );
 });
 
-test("one whose text leaves the host what is its own, or nothing, goes on to the chain", async () => {
+test("a node proceeds to the chain if the host can set only host variables, or none", async () => {
   const allowed_envs = ["ENDPOINT", "LOG_LEVEL"];
   expect((await statusOf({ allowed_envs })).waitingFor).toMatch(/^the chain: /);
   expect((await statusOf({})).waitingFor).toMatch(/^the chain: /);
 });
 
-test("a node that is started without knowing its name puts its own ids into its addresses", async () => {
+test("a node fills its own ids into its address templates", async () => {
   const { node } = await statusOf(
     {},
     {

@@ -76,7 +76,7 @@ describe("the command line", () => {
     expect(stderr).toContain("Expected a whole number from 0 to 256");
   });
 
-  test("prints who the instances are, and listens nowhere", async () => {
+  test("prints the instances' identity without listening", async () => {
     const socketDir = temporaryFolder();
     const args = ["--print-identity", "--socket-dir", socketDir, "--seed", "an ordinary seed"];
     const { code, stdout } = await start([...args, "--instances", "2"]).ended;
@@ -94,7 +94,7 @@ describe("the command line", () => {
     expect(existsSync(join(socketDir, "node1"))).toBe(false);
   });
 
-  test("prints what a verifier of its quotes is to know, and writes nothing", async () => {
+  test("prints the values that a verifier needs, and writes nothing", async () => {
     const socketDir = temporaryFolder();
     const args = ["--print-identity", "--socket-dir", socketDir, "--pccs-port", "8081"];
     const { stdout } = await start(args).ended;
@@ -112,7 +112,7 @@ describe("the command line", () => {
 });
 
 describe("a running simulator", () => {
-  test("says that it is ready and who it is, and answers where it said", async () => {
+  test("logs readiness and its identity, and serves at the logged addresses", async () => {
     const [socketDir, port] = [temporaryFolder(), await freePort()];
     const appId = "0x00112233445566778899aabbccddeeff00112233";
     const compose = join(socketDir, "app-compose.json");
@@ -140,7 +140,7 @@ describe("a running simulator", () => {
   });
 
   test.each(["SIGTERM", "SIGINT"] as const)(
-    "ends with code 0 and no socket on %s",
+    "exits with code 0 and removes its sockets on %s",
     async (signal) => {
       const socketDir = temporaryFolder();
       const started = start(["--socket-dir", socketDir, "--instances", "1"]);
@@ -153,8 +153,8 @@ describe("a running simulator", () => {
   );
 });
 
-describe("the root's file", () => {
-  test("is there once the simulator is ready, and stays", async () => {
+describe("the root certificate file", () => {
+  test("exists once the simulator is ready, and is kept", async () => {
     const socketDir = temporaryFolder();
     const started = start(["--socket-dir", socketDir, "--instances", "1"]);
     const { attestationRoot, pccs } = await ready(started);
@@ -168,7 +168,7 @@ describe("the root's file", () => {
     expect(readdirSync(socketDir).sort()).toEqual(["attestation-root.pem", "node1"]);
   });
 
-  test("is replaced when it holds another, and not touched when it holds the same", async () => {
+  test("is rewritten only if its content differs", async () => {
     const folder = temporaryFolder();
     const path = join(folder, "attestation-root.pem");
     writeFileSync(path, "the root of another seed\n");
@@ -182,7 +182,7 @@ describe("the root's file", () => {
   });
 });
 
-test("the root's file is whole, and alone, while many write it at once", async () => {
+test("concurrent writers leave one complete root certificate file", async () => {
   const folder = temporaryFolder();
   const pem = "this root\n".repeat(1000);
   await Promise.all(Array.from({ length: 20 }, () => writeRootFile(folder, pem)));
@@ -190,7 +190,7 @@ test("the root's file is whole, and alone, while many write it at once", async (
   expect(readdirSync(folder)).toEqual(["attestation-root.pem"]);
 });
 
-test("a PCCS serves alone, where no instance is asked for", async () => {
+test("a PCCS can run without any instance", async () => {
   const [socketDir, port] = [temporaryFolder(), await freePort()];
   const args = ["--socket-dir", socketDir, "--instances", "0", "--pccs-port", String(port)];
   const started = start([...args, "--fault", "unavailable"]);
@@ -204,7 +204,7 @@ test("a PCCS serves alone, where no instance is asked for", async () => {
 });
 
 describe("a starting simulator", () => {
-  test("replaces the sockets of one that was killed", async () => {
+  test("replaces the sockets of a killed simulator", async () => {
     const socketDir = temporaryFolder();
     const args = ["--socket-dir", socketDir, "--instances", "1"];
     const killed = start(args);
@@ -218,7 +218,7 @@ describe("a starting simulator", () => {
     expect((await call(socket, "/Version")).status).toBe(200);
   });
 
-  test("does not displace one that runs", async () => {
+  test("does not displace a running simulator", async () => {
     const socketDir = temporaryFolder();
     const args = ["--socket-dir", socketDir, "--instances", "1"];
     await ready(start(args));
@@ -229,7 +229,7 @@ describe("a starting simulator", () => {
     expect((await call(join(socketDir, "node1", "dstack.sock"), "/Version")).status).toBe(200);
   });
 
-  test("does not touch a file that is no socket", async () => {
+  test("does not touch a file that is not a socket", async () => {
     const socketDir = temporaryFolder();
     const path = join(socketDir, "node1", "dstack.sock");
     await mkdir(join(socketDir, "node1"));
@@ -237,7 +237,7 @@ describe("a starting simulator", () => {
     const { code, stderr } = await start(["--socket-dir", socketDir, "--instances", "1"]).ended;
 
     expect(code).toBe(1);
-    expect(stderr).toContain("a file that is no socket exists");
+    expect(stderr).toContain("a file exists there that is not a socket");
     expect(statSync(path).size).toBe("precious".length);
   });
 

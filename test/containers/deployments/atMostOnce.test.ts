@@ -10,9 +10,9 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startProcesses } from "../../../scripts/lab/processes/subject.ts";
-import type { Subject } from "../../../scripts/lab/subject.ts";
+import type { ClusterUnderTest } from "../../../scripts/lab/subject.ts";
 import { layoutOf } from "../../../scripts/target/layout.ts";
-import { findBasePort, whileBuildingMs } from "../../../scripts/target/ports.ts";
+import { buildReservationMs, findBasePort } from "../../../scripts/target/ports.ts";
 import { docker } from "../project.ts";
 import { containersOf, engineSocket, unique } from "./members.ts";
 
@@ -31,7 +31,7 @@ const program = `
 
 const name = unique("writer");
 let dataDir: string;
-let subject: Subject;
+let subject: ClusterUnderTest;
 let counter: Server;
 /** This machine's address from inside containers. */
 let host: string;
@@ -54,7 +54,7 @@ beforeAll(async () => {
   const options = {
     dataDir,
     nodeCount: 3,
-    basePort: await findBasePort(3, whileBuildingMs),
+    basePort: await findBasePort(3, buildReservationMs),
     nodeEnvironment,
   };
   subject = await startProcesses(
@@ -69,7 +69,7 @@ afterAll(async () => {
   await rm(dataDir, { recursive: true, force: true });
 });
 
-test("a writer that may run but once begins", async () => {
+test("an at-most-once writer starts", async () => {
   const { port } = counter.address() as AddressInfo;
   const writer = {
     name,
@@ -111,23 +111,26 @@ test.each<readonly [string, (number: number) => Promise<void>, (number: number) 
     (number) => subject.cluster.nodes.pause(number),
     (number) => subject.cluster.nodes.resume(number),
   ],
-])("a writer is replaced once it is surely over, where its member %s", async (_, strike, heal) => {
-  const [before] = turns.slice(-1);
-  const number = await memberThatRuns();
-  await strike(number);
-  await expect.poll(() => turns.at(-1), patient).not.toBe(before);
-  const [after] = turns.slice(-1);
+])(
+  "a writer is replaced only after it has certainly stopped, if its member %s",
+  async (_, strike, heal) => {
+    const [before] = turns.slice(-1);
+    const number = await memberThatRuns();
+    await strike(number);
+    await expect.poll(() => turns.at(-1), patient).not.toBe(before);
+    const [after] = turns.slice(-1);
 
-  await heal(number);
-  // Its own replica disappears from the list once it has reported that nothing is left of it.
-  const url = subject.nodes[number - 1]?.url ?? "";
-  await expect.poll(() => replicasAt(url), patient).toEqual([{ fence: after, state: "healthy" }]);
-  expect(turns).toEqual([...new Set(turns)].sort((a, b) => a - b));
-  expect(turns.at(-1)).toBe(after);
-  expect(await containersOf(name)).toHaveLength(1);
-});
+    await heal(number);
+    // Its own replica disappears from the list once it has reported that nothing is left of it.
+    const url = subject.nodes[number - 1]?.url ?? "";
+    await expect.poll(() => replicasAt(url), patient).toEqual([{ fence: after, state: "healthy" }]);
+    expect(turns).toEqual([...new Set(turns)].sort((a, b) => a - b));
+    expect(turns.at(-1)).toBe(after);
+    expect(await containersOf(name)).toHaveLength(1);
+  },
+);
 
-test("a clone of its member, which sees no container, does not start the same one beside it", async () => {
+test("a member's clone, which sees no container, does not start a duplicate writer", async () => {
   const [before] = turns.slice(-1);
   const number = await memberThatRuns();
   const { nodes, clones } = subject.cluster;
@@ -147,7 +150,7 @@ test("a clone of its member, which sees no container, does not start the same on
   expect(turns).toEqual([...new Set(turns)].sort((a, b) => a - b));
 });
 
-test("nothing is left once it was removed: no container, and no guard", async () => {
+test("removal leaves no container and no guard", async () => {
   const { nodes } = subject;
   await fetch(`${nodes[0]?.url}/api/v1/deployments/${name}`, { method: "DELETE" });
   await expect.poll(() => containersOf(name), patient).toEqual([]);

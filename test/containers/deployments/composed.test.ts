@@ -1,6 +1,6 @@
 /** Nodes that are containers themselves, as in a CVM. Their workloads run beside them, on the same engine. */
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { findBasePort, whileBuildingMs } from "../../../scripts/target/ports.ts";
+import { buildReservationMs, findBasePort } from "../../../scripts/target/ports.ts";
 import { docker, openProject, type Project } from "../project.ts";
 import { containersOf, unique } from "./members.ts";
 
@@ -34,7 +34,7 @@ const [web, single, caller] = [unique("web"), unique("single"), unique("caller")
 beforeAll(async () => {
   const format = "{{(index .IPAM.Config 0).Gateway}}";
   const host = (await docker(["network", "inspect", "bridge", "--format", format])).trim();
-  front = { host, at: await findBasePort(1, whileBuildingMs) };
+  front = { host, at: await findBasePort(1, buildReservationMs) };
   vi.stubEnv("FRONT_HOST", front.host);
   vi.stubEnv("FRONT_PORTS", `${front.at}`);
   project = await openProject("compose/workloads.yaml", "compose/fronts.yaml");
@@ -72,7 +72,7 @@ test("the front of a node in a container leads to all replicas, for clients and 
   await expect.poll(async () => (await look(caller)).replicas[0]?.exitCode, patient).toBe(0);
 });
 
-test("what may run but once ends without its node, by a guard that ends as well", async () => {
+test("a guard stops an at-most-once replica that has lost its node, and then exits", async () => {
   const policy = { atMostOnce: true, stopAfterDisconnectMs: 5_000 };
   const status = await fetch(`${project.urls[0]}/status`);
   const { node } = (await status.json()) as { readonly node: { readonly wallet: string } };
@@ -92,7 +92,7 @@ test("what may run but once ends without its node, by a guard that ends as well"
   await expect.poll(async () => (await look(single)).urls.length, patient).toBe(1);
 });
 
-test("nothing is left of what was removed", async () => {
+test("removed deployments leave no containers", async () => {
   for (const name of [web, single, caller]) {
     const remove = async () => (await fetch(urlOf(name), { method: "DELETE" })).status;
     await expect.poll(remove, patient).toBe(404);

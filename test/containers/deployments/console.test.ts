@@ -95,7 +95,7 @@ test("each replica shows the strategy that placed it", async () => {
   await expect.poll(() => reasons.count(), patience).toBe(3);
 });
 
-test("members have the name here that they have elsewhere", async () => {
+test("members have the same names as in the other views", async () => {
   for (const name of [`Replicas of ${shop}`, "Machines"]) {
     const heads = page.getByRole("table", { name }).getByRole("rowheader");
     expect(await heads.allTextContents()).toEqual(Array(3).fill(expect.stringMatching(/^node\d$/)));
@@ -153,7 +153,7 @@ test("a failing replica shows its reason and its logs", async () => {
   await section(failing).getByRole("region").getByText("no database").waitFor();
 });
 
-test("a task that ran once looks done, and one that is not healthy yet says why", async () => {
+test("a finished task shows as done, and an unhealthy replica shows its reason", async () => {
   const [task, deaf] = [unique("task"), unique("deaf")];
   await deploy(1, { name: task, command: ["true"], policy: { restart: "never" } });
   await section(task).getByText("1 of 1 done").waitFor();

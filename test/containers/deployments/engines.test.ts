@@ -84,7 +84,7 @@ async function expectWaitingFor(position: number, reason: string): Promise<void>
   await members.ask("DELETE", `/api/v1/deployments/${its}`);
 }
 
-test("a member without an engine says so, and the others run what there is", async () => {
+test("a member without a container engine reports that, and the others run the replicas", async () => {
   await expectWaitingFor(2, "no member can: it has no container engine (DOCKER_SOCKET)");
   await members.ask("POST", "/deploy", { ...spec, name, replicas: 2, spread: "require" });
   const { replicas } = await members.untilHealthy(name, 2);
@@ -99,21 +99,27 @@ test.each([
     (caller: Socket) => caller.end("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n<html>"),
     "with no JSON",
   ],
-])("while an engine is %s its member says so, and finds its containers again", async (...its) => {
-  const [, wrong, reason] = its;
-  const [[one, other], before] = [[await memberAt(0), await memberAt(1)], await containersOf(name)];
-  change(wrong);
-  await expect
-    .poll(async () => (await bySide()).get(one), patience)
-    .toMatchObject({ state: "unhealthy", reason: expect.stringContaining(reason) });
-  expect((await bySide()).get(other)?.state).toBe("healthy");
-  // A member checks its engine only at intervals. Until then it may be given more replicas.
-  await expect.poll(() => reasonAt(one), patience).toContain(reason);
-  await expectWaitingFor(0, reason);
+])(
+  "a member reports an engine that is %s, and finds its containers again afterwards",
+  async (...its) => {
+    const [, wrong, reason] = its;
+    const [[one, other], before] = [
+      [await memberAt(0), await memberAt(1)],
+      await containersOf(name),
+    ];
+    change(wrong);
+    await expect
+      .poll(async () => (await bySide()).get(one), patience)
+      .toMatchObject({ state: "unhealthy", reason: expect.stringContaining(reason) });
+    expect((await bySide()).get(other)?.state).toBe("healthy");
+    // A member checks its engine only at intervals. Until then it may be given more replicas.
+    await expect.poll(() => reasonAt(one), patience).toContain(reason);
+    await expectWaitingFor(0, reason);
 
-  // From now on the engine answers late.
-  change((caller) => setTimeout(() => lead(caller), 300));
-  await members.untilHealthy(name, 2);
-  expect((await containersOf(name)).toSorted()).toEqual(before.toSorted());
-  expect([...(await bySide()).values()].map(({ restarts }) => restarts)).toEqual([0, 0]);
-});
+    // From now on the engine answers late.
+    change((caller) => setTimeout(() => lead(caller), 300));
+    await members.untilHealthy(name, 2);
+    expect((await containersOf(name)).toSorted()).toEqual(before.toSorted());
+    expect([...(await bySide()).values()].map(({ restarts }) => restarts)).toEqual([0, 0]);
+  },
+);

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { freePlace, startArgs } from "../../scripts/commands/start/command.ts";
 
-test("the guide leads to three replicas that answer, and to evidence of them", async () => {
+test("the guide's steps produce three responding replicas, and evidence of them", async () => {
   const guide = readFileSync("docs/deployments.md", "utf8");
   const [, text = ""] = /```sh\n(.*?)```/s.exec(guide) ?? [];
   const [start = "", ...rest] = text.split(/(?<!\\)\n/).filter(Boolean);

@@ -61,7 +61,7 @@ const door = "/run/dstack-cluster";
 const socket = (family: string, type: string, protocol = 0) =>
   `perl -MSocket -e 'exit !socket(my $any, ${family}, ${type}, ${protocol})'`;
 
-test("it gets at nothing of its member, its machine, or others on it", async () => {
+test("a replica cannot access its member, its machine, or other containers", async () => {
   const attempts = {
     network: "grep -v -e lo: -e '|' /proc/net/dev",
     root: "touch /new || touch /etc/new || touch /var/tmp/new",
@@ -89,7 +89,7 @@ test("it gets at nothing of its member, its machine, or others on it", async () 
   expect(await won(attempts, { resources: { cpu: 1, memoryMb: 512 } })).toEqual([]);
 });
 
-test("more memory than it asked for is its end, whatever it is for", async () => {
+test("a replica is killed if it exceeds its memory limit in any way", async () => {
   const fill = (path: string) => `dd if=/dev/zero of=${path}/file bs=1M count=200`;
   const attempts = [
     "exec tail /dev/zero",
@@ -108,7 +108,7 @@ async function addressesOf(name: string): Promise<readonly string[]> {
   return (await docker(["inspect", "--format", format, id])).trim().split(" ");
 }
 
-test("on its network it reaches no other workload, and none of its member's doors", async () => {
+test("a replica's network reaches no other workload, and none of its member's ports", async () => {
   const others = [unique("other"), unique("other"), unique("other")];
   const web = {
     image,
@@ -135,7 +135,7 @@ test("on its network it reaches no other workload, and none of its member's door
 const ask = (path: string) =>
   `perl -MIO::Socket::UNIX -e '$| = 1; my $door = IO::Socket::UNIX->new(Peer => "${door}/member.sock") or die; print $door "GET ${path} HTTP/1.1\\r\\n\\r\\n"; print <$door>'`;
 
-test("its door gives each deployment secrets of its own, and no key of the node's", async () => {
+test("the member's socket gives each deployment its own secrets, and none of the node's keys", async () => {
   const script = `${ask("/secrets/a")}; ${ask("/secrets/../../jobs/env")}; ${ask("/quote?nonce=ab")}`;
   const said = await Promise.all([outcomeOf(script), outcomeOf(script)]);
   const secrets = said.map(({ output }) => /"secret":"([0-9a-f]{64})"/.exec(output)?.[1]);
@@ -146,7 +146,7 @@ test("its door gives each deployment secrets of its own, and no key of the node'
   }
 });
 
-test("it can ask its member until it has ended, also while it is stopped", async () => {
+test("a replica can call its member until it exits, even while it is being stopped", async () => {
   const name = unique("last");
   const script = `last() { ${ask("/")}; exit 0; }; trap last TERM; while :; do sleep 0.2; done`;
   await members.ask("POST", "/deploy", { name, image, command: ["sh", "-c", script] });
@@ -157,7 +157,7 @@ test("it can ask its member until it has ended, also while it is stopped", async
   expect(await said).toContain(`"deployment":"${name}"`);
 });
 
-test("one that calls without end keeps its member from nothing", async () => {
+test("a replica that floods its member with calls does not block it", async () => {
   const name = unique("flood");
   const flood = `perl -MIO::Socket::UNIX -e '$SIG{PIPE} = "IGNORE"; while (1) {
     my $door = IO::Socket::UNIX->new(Peer => "${door}/member.sock") or next;

@@ -7,7 +7,7 @@ import { expect } from "vitest";
 import type { toDeploymentView } from "../../../node/src/services/deployments/views.ts";
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
-import { findBasePort, whileBuildingMs } from "../../../scripts/target/ports.ts";
+import { buildReservationMs, findBasePort } from "../../../scripts/target/ports.ts";
 import { docker } from "../project.ts";
 
 export const engineSocket = "/var/run/docker.sock";
@@ -32,7 +32,7 @@ export async function openMembers(
   socketOf: (number: number) => string | null = () => engineSocket,
 ): Promise<Members> {
   const dataDir = await mkdtemp(join(tmpdir(), "cluster-"));
-  const basePort = await findBasePort(3, whileBuildingMs);
+  const basePort = await findBasePort(3, buildReservationMs);
   const frontPort = basePort + 500;
   const cluster = await startCluster({
     dataDir,

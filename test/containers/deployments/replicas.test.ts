@@ -72,7 +72,7 @@ async function nodesOf(containers: readonly string[]): Promise<readonly string[]
   return (await docker(["inspect", "--format", format, ...containers])).trim().split("\n");
 }
 
-test("three replicas of an image that was built here answer at three members", async () => {
+test("three replicas of a locally built image respond on three members", async () => {
   await members.ask("POST", "/deploy", { name: web, ...spec("1") });
   const { urls, replicas: all } = await members.untilHealthy(web, 3);
   expect(new Set(all.map(({ member }) => member)).size).toBe(3);
@@ -128,7 +128,7 @@ test("clients see no failed request while all replicas are replaced", async () =
   expect(failures).toEqual([]);
 });
 
-test("one that fails says why, is tried again, and harms no other", async () => {
+test("a failing replica reports why, is restarted, and does not affect others", async () => {
   const before = await replicas();
   const name = unique("failing");
   const command = ["sh", "-c", "echo no database at db:5432 >&2; exit 3"];
@@ -145,7 +145,7 @@ test("one that fails says why, is tried again, and harms no other", async () => 
   await expect.poll(() => containersOf(name), patience).toEqual([]);
 });
 
-test("one that is unhealthy is started anew, and one that has done its work is not", async () => {
+test("an unhealthy replica is restarted, and a completed task is not", async () => {
   const [sick, done] = [unique("sick"), unique("done")];
   const check = { kind: "exec", command: ["false"], everyMs: 100, startMs: 0 };
   await members.ask("POST", "/deploy", { name: sick, image, health: check });
@@ -160,7 +160,7 @@ test("one that is unhealthy is started anew, and one that has done its work is n
   for (const name of [sick, done]) await members.ask("DELETE", `/api/v1/deployments/${name}`);
 });
 
-test("a member that is killed is replaced, and has no third copy when it is back", async () => {
+test("a killed member's replica is replaced, and no extra copy runs when it returns", async () => {
   const { cluster } = members;
   await cluster.kill(2, "SIGKILL");
   const isLost = async () => (await members.show(web)).replicas.map(({ state }) => state);
@@ -175,7 +175,7 @@ test("a member that is killed is replaced, and has no third copy when it is back
   expect(await Promise.all(urls.map(answerOf))).toEqual(["2", "2", "2"]);
 });
 
-test("what is removed leaves nothing behind, and strangers are as they were", async () => {
+test("a removed deployment leaves nothing behind, and unrelated containers are untouched", async () => {
   const nodes = await nodesOf(await replicas());
   await members.ask("DELETE", `/api/v1/deployments/${web}`);
   await expect.poll(replicas, patience).toEqual([]);

@@ -228,7 +228,7 @@ function expectChainError(error: unknown): void {
   expect(JSON.stringify(error.fault).length).toBeLessThanOrEqual(detailCharactersMax);
 }
 
-test("whatever an endpoint answers, a call gives a plausible answer or a ChainError, in time", async () => {
+test("a call returns a plausible result or a ChainError in time, for any response of the endpoint", async () => {
   await fc.assert(
     fc.asyncProperty(plans, fc.constantFrom(...names), async (plan, name) => {
       proxy.tamper(lying(name, plan));
@@ -240,7 +240,7 @@ test("whatever an endpoint answers, a call gives a plausible answer or a ChainEr
   );
 });
 
-test("a start waits for a chain that makes sense, or says which contract is wrong", async () => {
+test("start-up waits for valid responses from the chain, or reports the wrong contract", async () => {
   await fc.assert(
     fc.asyncProperty(plans, async (plan) => {
       proxy.tamper(lying("open", plan));

@@ -125,7 +125,7 @@ function isSecret(name: string): boolean {
   ].includes(name);
 }
 
-test("any environment is read, or refused by the names of its variables", () => {
+test("any environment is parsed, or rejected with the names of its invalid variables", () => {
   fc.assert(
     fc.property(environments, (environment) => {
       const read = readConfig(environment);
@@ -136,7 +136,7 @@ test("any environment is read, or refused by the names of its variables", () => 
   );
 });
 
-test("one variable out of its range is named, and it alone", () => {
+test("only the variable that is out of range is reported", () => {
   const wrong = fc.oneof(
     ...numeric.map(([name, range]) => fc.tuple(fc.constant(name), nearRange(range))),
   );

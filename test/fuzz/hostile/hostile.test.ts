@@ -85,7 +85,7 @@ const heldMax = httpLimits.connectionsMax;
  */
 const hostileBytesMax = 4 * httpLimits.unsentBytesMax + 3_000 * idleBytesMax;
 
-test("10,000 idle connections are held, and make room once there are too many", async () => {
+test("the node holds 10,000 idle connections, and evicts some above its limit", async () => {
   const room = filesMax() - 1_000;
   const wanted = Math.min(10_000, room);
   if (wanted < 10_000)
@@ -152,7 +152,7 @@ const strangers: readonly Behaviour[] = [
   { says: "GET / HTTP/1.1\r\n\r\n", reads: false },
 ];
 
-test("clients that are slow, half there or never read are survived, all at once", async () => {
+test("the node survives slow, half-open and non-reading clients at the same time", async () => {
   await grow(records);
   await whileServing("hostile clients", hostileBytesMax, async () => {
     const { value } = await getJson<Counter>(`${url}/counter`);

@@ -82,7 +82,7 @@ async function expectService(): Promise<void> {
   expect((await inTime(ask)).status).toBe(200);
 }
 
-test("whatever comes over gRPC has an answer of a known kind, and the node serves on", async () => {
+test("any gRPC input gets a known kind of response, and the node keeps serving", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(spoken, { minLength: 1, maxLength: 40 }), async (all) => {
       const ends = await Promise.all(all.map(say));
@@ -109,7 +109,7 @@ const bodies = fc.oneof(
     .map((body) => JSON.stringify(body)),
 );
 
-test("whatever comes as JSON is answered in JSON", async () => {
+test("any JSON request gets a JSON response", async () => {
   await fc.assert(
     fc.asyncProperty(fc.constantFrom(...paths), bodies, async (path, body) => {
       const url = `http://127.0.0.1:${target.port}/v3/${path}`;
@@ -132,7 +132,7 @@ function open(path: string): ClientHttp2Stream {
   return stream;
 }
 
-test("a client that asks for watches and never reads is not read from either", async () => {
+test("the server stops reading from a client that creates watches and never reads", async () => {
   const stream = open("etcdserverpb.Watch/Watch");
   // The server answers each of them.
   const question = framed(encode(watchRequest, create(watchRequest, { progress_request: {} })));

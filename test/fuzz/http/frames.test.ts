@@ -2,7 +2,7 @@
 import { connect } from "node:net";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { flags, headOf, types } from "../../../node/src/http/http2/frames.ts";
+import { encodeFrameHead, flags, types } from "../../../node/src/http/http2/frames.ts";
 import { literal } from "../../../node/src/http/http2/hpack.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { harm, harms } from "../support/harm.ts";
@@ -18,7 +18,7 @@ afterAll(() => target.close());
 
 const beginning = Buffer.concat([
   Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
-  headOf(types.settings, 0, 0, 0),
+  encodeFrameHead(types.settings, 0, 0, 0),
 ]);
 const put = Buffer.concat([
   literal("content-type", "application/grpc"),
@@ -46,7 +46,7 @@ const frames = fc
     payload: payloads,
   })
   .map(({ type, bits, stream, payload }) =>
-    Buffer.concat([headOf(type, bits, stream, payload.length), payload]),
+    Buffer.concat([encodeFrameHead(type, bits, stream, payload.length), payload]),
   );
 const spoken = fc
   .tuple(fc.array(frames, { maxLength: 30 }), fc.array(harms, { maxLength: 2 }))
@@ -66,7 +66,7 @@ function say(bytes: Uint8Array): Promise<void> {
   });
 }
 
-test("whatever frames come, the node serves on, and says nothing in its log", async () => {
+test("arbitrary frames neither stop the node nor appear in its log", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(spoken, { minLength: 1, maxLength: 20 }), async (all) => {
       await Promise.all(all.map(say));

@@ -131,7 +131,7 @@ const written = fc
     return [...pieces, bytes.subarray(at)];
   });
 
-test("whatever bytes come, the server answers in HTTP or hangs up, and serves on", async () => {
+test("arbitrary bytes get an HTTP response or a closed connection, and the server keeps serving", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(written, { minLength: 1, maxLength: 8 }), async (all) => {
       const heard = await Promise.all(all.map((pieces) => converse(target.port, pieces)));
@@ -184,7 +184,7 @@ test.each([
   ],
   ["a chunk without its end", `${head}transfer-encoding: chunked\r\n\r\n1\r\nab\r\n${hidden}`],
   ["a chunk's bare line feed", `${head}transfer-encoding: chunked\r\n\r\n0\n\n${hidden}`],
-])("a request framed by %s hides no second one", async (_case, text) => {
+])("a request framed by %s cannot smuggle a second one", async (_case, text) => {
   const before = target.applied().length;
   const { answers } = await inTime(async () => {
     const all = readAnswers(await converse(target.port, [latin1(text)]));

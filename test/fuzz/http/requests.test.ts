@@ -21,7 +21,7 @@ async function answersTo(asked: readonly Request[]): Promise<readonly Answer[]> 
   return readAnswers(await converse(target.port, [...asked.map(bytesOf), last]));
 }
 
-test("the requests tried here go to every route there is", async () => {
+test("the generated requests cover every route", async () => {
   const list = await inTime(() => fetch(`http://127.0.0.1:${target.port}/`));
   const { endpoints } = (await list.json()) as { endpoints: { method: string; path: string }[] };
   const tried = routes.map(({ method, path }) => `${method} ${path}`);
@@ -36,7 +36,7 @@ const conversations = fc.array(
   { minLength: 1, maxLength: 6 },
 );
 
-test("every request gets a documented answer, and nothing but increments moves the counter", async () => {
+test("every request gets a documented response, and only increments change the counter", async () => {
   await fc.assert(
     fc.asyncProperty(conversations, async (asked) => {
       const before = target.applied().length;

@@ -56,7 +56,7 @@ const asked = fc
   })
   .map(([path, body, harmed]) => ({ path, body: harmed.reduce<unknown>(change, body) }));
 
-test("a message that is nearly right is answered, or refused in etcd's words, at every path", async () => {
+test("a nearly valid message succeeds or gets one of etcd's errors, at every path", async () => {
   await fc.assert(
     fc.asyncProperty(asked, async ({ path, body }) => {
       const answer = await inTime(() => {
@@ -120,7 +120,7 @@ function speak(bytes: Uint8Array): Promise<void> {
   });
 }
 
-test("frames of HTTP/2 that are broken end their own connection, and no other", async () => {
+test("malformed HTTP/2 frames close only their own connection", async () => {
   const conversation = await recorded();
   expect(Buffer.from(conversation).toString("latin1")).toContain("PRI * HTTP/2.0");
   const beside = connect(`http://127.0.0.1:${target.port}`);
@@ -169,7 +169,7 @@ function watch(session: ClientHttp2Session) {
   return { created, keys: (): readonly string[] => seen };
 }
 
-test("watches that come and go in thousands, or never read, keep nothing from the others", async () => {
+test("thousands of short-lived or stalled watches do not block other watches", async () => {
   const sessions = Array.from({ length: 10 }, () => connect(`http://127.0.0.1:${target.port}`));
   onTestFinished(() => {
     for (const session of sessions) session.destroy();

@@ -48,7 +48,7 @@ const pieces = fc.oneof(
   fc.array(fc.uint8Array({ minLength: 1, maxLength: 60 }), { minLength: 1, maxLength: 4 }),
 );
 
-test("whatever bytes come, the server speaks TLS, says that it does, or hangs up, and serves on", async () => {
+test("arbitrary bytes get TLS, a hint to use TLS, or a closed connection, and the server keeps serving", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(pieces, { minLength: 1, maxLength: 8 }), async (all) => {
       const sent = all.map((each) =>

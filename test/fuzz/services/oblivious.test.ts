@@ -35,7 +35,7 @@ const requests: fc.Arbitrary<BinaryRequest> = fc.record({
 });
 const responses = fc.record({ status: fc.integer({ min: 200, max: 599 }), ...content });
 
-test("what is written is read alike", () => {
+test("messages survive a round trip", () => {
   fc.assert(
     fc.property(requests, responses, (request, response) => {
       expect(readRequest(writeRequest(request))).toEqual(request);
@@ -45,7 +45,7 @@ test("what is written is read alike", () => {
   );
 });
 
-test("bytes that were changed give a message, or say what was expected", () => {
+test("mutated bytes parse as a message, or fail with what was expected", () => {
   const changes = fc.array(harms, { minLength: 1, maxLength: 3 });
   fc.assert(
     fc.property(requests, responses, changes, (request, response, each) => {
@@ -65,7 +65,7 @@ test("bytes that were changed give a message, or say what was expected", () => {
   );
 });
 
-test("a sealed request that was changed is opened by nobody", async () => {
+test("a tampered sealed request cannot be opened", async () => {
   const { privateKey, publicKey } = await generateKeyPair();
   const { sealed } = await sealRequest({ id: 1, publicKey }, Buffer.from("GET /"));
   await fc.assert(
@@ -78,7 +78,7 @@ test("a sealed request that was changed is opened by nobody", async () => {
   );
 });
 
-test("whatever is sealed gets an answer that is sealed, and what is not gets a problem", async () => {
+test("a sealed request gets a sealed response, and anything else gets an error", async () => {
   const [relay, gateway] = startMembers();
   if (relay === undefined || gateway === undefined) return expect.fail();
   const listed = await gateway.app.request(`/api/v1/privacy/keys/${gateway.wallet}`);

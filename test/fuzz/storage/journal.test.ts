@@ -216,7 +216,7 @@ function rewrite(path: string, change: (bytes: Uint8Array) => Uint8Array): void 
 const isDirectory = (path: string): boolean =>
   statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false;
 
-test("whatever becomes of its files, a journal gives back what was written or says what it cannot read", async () => {
+test("a journal with damaged files returns what was written, or reports what it cannot read", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.nat(),

@@ -11,7 +11,7 @@ import {
 } from "../../../node/src/tee/quote/certificates.ts";
 import { readPck } from "../../../node/src/tee/quote/pck.ts";
 import { parseQuote, QuoteError } from "../../../node/src/tee/quote/quote.ts";
-import { evidenceOf } from "../../../node/src/tee/verifyBoot.ts";
+import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
 import { hierarchy, quoteOf } from "../../node/tee/development.ts";
 import { keyProofOf } from "../../node/tee/evidence.ts";
 import { change, changes, harm, harms } from "../support/harm.ts";
@@ -41,7 +41,7 @@ function expectRefusal(
 
 const someHarms = fc.array(harms, { minLength: 1, maxLength: 3 });
 
-test("a quote that was changed is read or refused as one", () => {
+test("a mutated quote parses or throws QuoteError", () => {
   fc.assert(
     fc.property(someHarms, (each) => {
       expectRefusal(QuoteError, () => readPck(parseQuote(each.reduce(harm, quote))));
@@ -50,7 +50,7 @@ test("a quote that was changed is read or refused as one", () => {
   );
 });
 
-test("any bytes are no quote", () => {
+test("random bytes are rejected as a quote", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 2_000 }), (bytes) => {
       expect(() => parseQuote(bytes)).toThrow(QuoteError);
@@ -59,7 +59,7 @@ test("any bytes are no quote", () => {
   );
 });
 
-test("a certificate, or a list of revoked ones, that was changed is read or refused as one", () => {
+test("a mutated certificate or revocation list parses or is rejected cleanly", () => {
   const [leaf, issuer] = readPck(parseQuote(quote)).chain;
   if (leaf === undefined || issuer === undefined) expect.fail("a chain of two at least");
   fc.assert(
@@ -92,7 +92,7 @@ const event = fc.record({
     .map((bytes) => Buffer.from(bytes).toString("hex")),
 });
 
-test("an event log that was changed is read or refused as one", () => {
+test("a mutated event log parses or throws QuoteError", () => {
   fc.assert(
     fc.property(
       fc.array(event, { maxLength: 6 }),
@@ -106,7 +106,7 @@ test("an event log that was changed is read or refused as one", () => {
   );
 });
 
-test("any text is read as an event log or refused as none", () => {
+test("any text parses as an event log or throws QuoteError", () => {
   const deep = fc
     .integer({ min: 1, max: 50_000 })
     .map((depth) => "[".repeat(depth) + "]".repeat(depth));
@@ -118,7 +118,7 @@ test("any text is read as an event log or refused as none", () => {
   );
 });
 
-test("a proof that was changed anywhere is read or refused as one", () => {
+test("a mutated proof parses or throws QuoteError", () => {
   const proof: BootProof = {
     wallet: memberId(`0x${"a1".repeat(20)}`),
     bootKey: bootKey("22".repeat(32)),
@@ -130,10 +130,12 @@ test("a proof that was changed anywhere is read or refused as one", () => {
     signature: `0x${"51".repeat(64)}1b`,
     keyProof: keyProofOf(),
   };
-  expectRefusal(QuoteError, () => evidenceOf(proof));
+  expectRefusal(QuoteError, () => parseEvidence(proof));
   fc.assert(
     fc.property(fc.array(changes, { minLength: 1, maxLength: 3 }), (each) => {
-      expectRefusal(QuoteError, () => evidenceOf(each.reduce<unknown>(change, proof) as BootProof));
+      expectRefusal(QuoteError, () =>
+        parseEvidence(each.reduce<unknown>(change, proof) as BootProof),
+      );
     }),
     runs(600),
   );

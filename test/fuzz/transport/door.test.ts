@@ -83,7 +83,7 @@ const garbage = fc.oneof(
   ),
 );
 
-test("no stranger gets in, whatever it says, and each is counted once", async () => {
+test("an unknown peer is rejected whatever it sends, and is counted once", async () => {
   const { a, key, hello } = await aliceKnowingBob({ helloMs: 300, silenceMs: 400 });
   const other = ecdsaIdentity();
   const strangers = fc.oneof(
@@ -126,7 +126,7 @@ test("no stranger gets in, whatever it says, and each is counted once", async ()
   await expectBobIsHeard(a, key);
 });
 
-test("a verified member's mangled frames are heard as frames or end its channel, counted", async () => {
+test("a verified member's mangled frames decode, or close its channel and are counted", async () => {
   const { a, key, hello } = await aliceKnowingBob({ helloMs: 60_000, silenceMs: 400 });
   const stream = fc
     .array(

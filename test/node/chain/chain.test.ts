@@ -97,7 +97,7 @@ test("another instance's id is refused, with the contract's own error and its va
   expect((fault as { error: string }).error).toMatch(/^[A-Z]\w+\(.*\)$/);
 });
 
-test("someone else's token is refused by name", async () => {
+test("registering with another wallet's token is refused with NotNodeWallet", async () => {
   expect(await faultOf(register(1, 3n))).toEqual({
     code: "chain.reverted",
     call: "register",
@@ -117,7 +117,7 @@ test("the registration that completes the genesis starts mandate 1 under a leade
   expect(await chainOf(0).standing()).toMatchObject({ kind: "registered", waiting: false });
 });
 
-test("who registers later is pending, and no part of the roster", async () => {
+test("a node that registers after genesis is pending, and not in the roster", async () => {
   const before = await chainOf(0).read();
   await register(3);
   const { view, pending } = await chainOf(0).read();
@@ -128,7 +128,7 @@ test("who registers later is pending, and no part of the roster", async () => {
   expect(await chainOf(3).standing()).toMatchObject({ kind: "registered", waiting: true });
 });
 
-test("a node that moved tells the contract where it is now, and keeps its seat", async () => {
+test("a node that moved updates its endpoints in the contract, and keeps its slot", async () => {
   const moved = { endpoint: "https://node.example", peerEndpoint: "[fd00::1]:9081" };
   const before = await chainOf(0).read();
   await chainOf(0).updatePeerEndpoint(moved.peerEndpoint);
@@ -176,7 +176,7 @@ test("a certificate for a mandate that is over is refused as stale, at no cost",
   expect(await world.anvil.rpc("eth_getBalance", [walletOf(0), "latest"])).toBe(before);
 });
 
-test("members vote one by one, take a vote back, and the deciding vote starts the mandate", async () => {
+test("members vote one by one, can withdraw a vote, and the deciding vote starts the mandate", async () => {
   const { view } = await chainOf(0).read();
   const successor = await slotOtherThanLeader();
   const vote = { mandate: view.mandate, successorSlot: successor.slot };
@@ -191,7 +191,7 @@ test("members vote one by one, take a vote back, and the deciding vote starts th
   expect(after.view).toMatchObject({ mandate: view.mandate + 1, leader: successor.id });
 });
 
-test("the voters of a change of leader are those who decided it, whatever blocks are read", async () => {
+test("a leader change lists the voters who decided it, whichever blocks are read", async () => {
   const { members } = await chainOf(0).read();
   const slotsOf = (...nodes: number[]) =>
     members.filter(({ id }) => nodes.map(walletOf).includes(id)).map(({ slot }) => slot);
@@ -260,7 +260,7 @@ test("the leader hands over, and a follower cannot", async () => {
   expect((await chainOf(0).read()).view.leader).toBe(successor.id);
 });
 
-test("a cold start replaces the roster's boot keys, and is a beginning behind another", async () => {
+test("a cold start replaces the roster's boot keys, and appends a new beginning", async () => {
   const { view, members } = await chainOf(0).read();
   const leader = [0, 1, 2].find((node) => walletOf(node) === view.leader) ?? -1;
   const bootKeys = members.map(({ slot }) => bootKey(`${slot}`.padStart(64, "e")));
@@ -280,14 +280,14 @@ test("a cold start replaces the roster's boot keys, and is a beginning behind an
   expect(after.view.roster.hash).not.toBe(view.roster.hash);
 });
 
-test("calls of one wallet at the same time get nonces of their own", async () => {
+test("concurrent calls from one wallet get different nonces", async () => {
   const calls = Array.from({ length: 8 }, (_, at) =>
     chainOf(0).announceBoot(bootKey(`${at}`.padStart(64, "f")), `0x${"dd".repeat(32)}`),
   );
   await expect(Promise.all(calls)).resolves.toHaveLength(8);
 });
 
-test("a revoked member shows in the view; a revoked wallet that is no member is told so", async () => {
+test("a revoked member appears in the view, and a revoked non-member's standing is revoked", async () => {
   await world.membership.revoke(2n);
   await world.membership.revoke(4n);
   const { view } = await chainOf(0).read();
@@ -297,7 +297,7 @@ test("a revoked member shows in the view; a revoked wallet that is no member is 
   expect(await chainOf(3).standing()).toEqual({ kind: "revoked", tokenId: 4n });
 });
 
-test("a wallet without funds is told so by the endpoint's own words", async () => {
+test("a transaction from a wallet without funds fails with the endpoint's message", async () => {
   await world.anvil.rpc("anvil_setBalance", [walletOf(0), "0x0"]);
   const fault = await faultOf(chainOf(0).announceBoot(bootKeyOf(0), `0x${"dd".repeat(32)}`));
   expect(fault).toMatchObject({ code: "chain.refused", call: "announceBoot" });

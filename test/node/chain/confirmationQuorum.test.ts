@@ -41,7 +41,7 @@ const countsBlocksAhead = (): Tamper => async (call, answer) => {
 test.each([
   ["answers about the newest block instead", showsNewest],
   ["gives its newest block too high a number", countsBlocksAhead],
-])("one endpoint of the two that are needed settles nothing when it %s", async (_, tamper) => {
+])("with a quorum of two, nothing is confirmed when one endpoint %s", async (_, tamper) => {
   const world = await worldInTerm1();
   const proxies = await Promise.all([1, 2].map(() => proxyOf(world)));
   const { chain, lines, counts } = await open(world, {
@@ -74,7 +74,7 @@ test("endpoints one block apart do not disagree: a mandate is confirmed once bot
   expect(lines).toEqual([]);
 });
 
-test("an endpoint that still shows the mandate before has no say in whether the next is confirmed", async () => {
+test("an endpoint that still shows the previous mandate does not count towards confirming the next", async () => {
   const world = await worldInTerm1();
   const proxies = await Promise.all([1, 2, 3].map(() => proxyOf(world)));
   await mine(world, 2);

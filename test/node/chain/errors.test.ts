@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { revertText } from "../../../node/src/chain/errors.ts";
 
-test("the contract's errors are written with their names and values", () => {
+test("the contract's errors are formatted with their names and values", () => {
   const stale = AbiError.fromAbi(membershipAbi, "StaleMandate");
   expect(revertText(AbiError.encode(stale, [3n, 4n]))).toBe("StaleMandate(3, 4)");
 
@@ -14,21 +14,21 @@ test("the contract's errors are written with their names and values", () => {
   expect(revertText(AbiError.encode(notStarted))).toBe("NotStarted()");
 });
 
-test("Solidity's own reverts and panics are written as well", () => {
+test("Solidity's built-in reverts and panics are formatted too", () => {
   const error = AbiError.from("error Error(string reason)");
   expect(revertText(AbiError.encode(error, ["no"]))).toBe("Error(no)");
   const panic = AbiError.from("error Panic(uint256 code)");
   expect(revertText(AbiError.encode(panic, [0x11n]))).toBe("Panic(17)");
 });
 
-test("what cannot be decoded is shown as it came", () => {
+test("revert data that cannot be decoded is shown unchanged", () => {
   const stale = AbiError.getSelector(AbiError.fromAbi(membershipAbi, "StaleMandate"));
   expect(revertText("0x")).toBe("no reason given");
   expect(revertText("0xdeadbeef01")).toBe("0xdeadbeef01");
   expect(revertText(`${stale}00`)).toBe(`${stale}00`);
 });
 
-test("every error of the contract can be put into words", () => {
+test("every error of the contract can be formatted", () => {
   const errors = membershipAbi.filter((item) => item.type === "error");
   expect(errors.length).toBeGreaterThan(30);
   for (const error of errors) {
@@ -38,7 +38,7 @@ test("every error of the contract can be put into words", () => {
   }
 });
 
-test("an error of another contract is told by its name where that is known", () => {
+test("another contract's error is shown by name if its ABI is given", () => {
   const closed = AbiError.from("error VoteClosed(uint256 id)");
   const data = AbiError.encode(closed, [7n]);
   expect(revertText(data)).toBe(data);

@@ -50,7 +50,7 @@ async function signed(node: number, what: Checkpoint) {
   return { slot: listed.slot, checkpoint: what, signature };
 }
 
-test("a node reads which version the contract is", () => {
+test("a node reads the contract's version", () => {
   expect(chainOf(0).contractVersion).toBe(createdBy.contractVersion);
 });
 
@@ -69,7 +69,7 @@ test("nothing is anchored before the first mandate", async () => {
   expect(await faultOf(chainOf(0).anchor(certificate))).toMatchObject({ error: "NotStarted()" });
 });
 
-test("once it is a member, a boot is not replaced by registering another", async () => {
+test("a member cannot replace its boot by registering again", async () => {
   await world.register(1);
   await world.register(2);
   const { view } = await chainOf(0).read();
@@ -82,7 +82,7 @@ test("once it is a member, a boot is not replaced by registering another", async
   });
 });
 
-test("who waits to become a member is told so, and may register a new boot", async () => {
+test("a pending node's standing is waiting, and it may register a new boot", async () => {
   await world.register(3);
   const restarted = bootKey("dd".repeat(32));
   await chainOf(3).reregister(restarted, quoteHash);
@@ -94,7 +94,7 @@ test("who waits to become a member is told so, and may register a new boot", asy
   expect(await chainOf(3).standing()).toMatchObject({ bootKey: restarted, waiting: true });
 });
 
-test("the leader admits: a new mandate of the same leader, with one member more", async () => {
+test("admitting a member starts a new mandate with the same leader and one more member", async () => {
   const change = { mandate: mandate(1), slot: 3, bootKey: bootKey("dd".repeat(32)) };
   expect(await faultOf(chainOf(1).admit(change))).toMatchObject({
     error: expect.stringMatching(/^NotLeader\(0x/),
@@ -109,7 +109,7 @@ test("the leader admits: a new mandate of the same leader, with one member more"
   expect(await chainOf(3).standing()).toMatchObject({ kind: "registered", waiting: false });
 });
 
-test("a quorum's vouchers make an anchor, and the view shows it", async () => {
+test("a quorum's checkpoint signatures make an anchor, and the view shows it", async () => {
   const two = [await signed(2, checkpoint), await signed(0, checkpoint)];
   expect(await faultOf(chainOf(0).anchor({ checkpoint, signatures: two }))).toMatchObject({
     error: "QuorumNotReached(2, 3)",
@@ -120,7 +120,7 @@ test("a quorum's vouchers make an anchor, and the view shows it", async () => {
   expect((await chainOf(1).read()).view.anchor).toEqual({ beginning, index, logRoot });
 });
 
-test("an anchor never gives way to an older one", async () => {
+test("an anchor is never replaced by an older one", async () => {
   const older = { ...checkpoint, index: 39 };
   const signatures = await Promise.all([0, 1, 2].map((node) => signed(node, older)));
   expect(await faultOf(chainOf(0).anchor({ checkpoint: older, signatures }))).toMatchObject({
@@ -128,7 +128,7 @@ test("an anchor never gives way to an older one", async () => {
   });
 });
 
-test("a member that asks to go shows as departing until the leader removes it", async () => {
+test("a member that asks to leave is departing until the leader removes it", async () => {
   await world.membership.leave(walletOf(2));
   const { view } = await chainOf(0).read();
   expect(view).toMatchObject({ mandate: 2, departing: [walletOf(2)] });
@@ -140,7 +140,7 @@ test("a member that asks to go shows as departing until the leader removes it", 
   expect(after.view.roster.members.map(({ slot }) => slot)).toEqual([0, 1, 3]);
 });
 
-test("who was removed may register anew: then it waits", async () => {
+test("a removed member may register again, and is then pending", async () => {
   expect(await chainOf(2).standing()).toEqual({ kind: "token", tokenId: 3n });
   await world.register(2);
   const { view } = await chainOf(0).read();
@@ -148,13 +148,13 @@ test("who was removed may register anew: then it waits", async () => {
   expect(view.pending.map(({ id }) => id)).toEqual([walletOf(2)]);
 });
 
-test("who waits and leaves is gone at once", async () => {
+test("a pending node that leaves is removed at once", async () => {
   await world.membership.leave(walletOf(2));
   expect((await chainOf(0).read()).view).toMatchObject({ mandate: 3, pending: [], departing: [] });
   expect(await chainOf(2).standing()).toEqual({ kind: "token", tokenId: 3n });
 });
 
-test("a member that did not ask to go departs by a quorum's signatures", async () => {
+test("a member that did not ask to leave is removed by a quorum's signatures", async () => {
   const { view } = await chainOf(0).read();
   const change = { mandate: view.mandate, slot: 1 };
   const deadline = Math.floor(Date.now() / 1_000) + 3_600;
@@ -173,7 +173,7 @@ test("a member that did not ask to go departs by a quorum's signatures", async (
   expect((await chainOf(0).read()).view).toMatchObject({ mandate: 3, departing: [walletOf(1)] });
 });
 
-test("those who wait are listed ascending by slot", async () => {
+test("pending nodes are listed in order of their slots", async () => {
   await world.register(4);
   await world.register(2);
   const { view } = await chainOf(0).read();
@@ -182,7 +182,7 @@ test("those who wait are listed ascending by slot", async () => {
   expect(view.pending).toHaveLength(2);
 });
 
-test("who signed two roots for one index is revoked by whoever shows both", async () => {
+test("a member that signed two roots for one index is revoked when anybody reports both", async () => {
   const one = await signed(3, checkpoint);
   const sameRoot = await signed(3, { ...checkpoint, stateHash: hash("b3".repeat(32)) });
   const foreign = await signed(1, { ...checkpoint, logRoot: hash("a2".repeat(32)) });

@@ -33,7 +33,7 @@ function watch(chain: Parameters<typeof watchChain>[0]["chain"], pollMs: number)
   return { views, faults, watched };
 }
 
-test("a watcher sees what the contract decides, and survives the chain's being away", async () => {
+test("a watcher sees the contract's changes, and survives an outage of the chain", async () => {
   const folder = temporaryFolder();
   const stateFile = join(folder, "state.json");
   const world = await worldOf({ nodes: 1, genesisSize: 1 }, { stateFile });
@@ -81,7 +81,7 @@ test("a refresh reads at once, however long the polls are apart", async () => {
   await eventually(() => views.at(-1)?.view.mandate).toBe(1);
 });
 
-test("a refresh during a read leads to another one: the first may have begun too early", async () => {
+test("a refresh during a read causes another read, because the first may have started too early", async () => {
   const pending: ((view: ChainView) => void)[] = [];
   const chain = {
     // After a refresh it polls often for a while. Only the first two reads are answered by hand.
@@ -102,7 +102,7 @@ test("a refresh during a read leads to another one: the first may have begun too
   await eventually(() => views.length).toBeGreaterThan(1);
 });
 
-test("4.2 refreshes without end cost no more than polls do, and news is seen at once again", async () => {
+test("4.2 endless refreshes cost no more than polling, and a change is still seen at once", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 });
   const shown = await (await world.chain(0)).read();
   vi.useFakeTimers();
@@ -138,7 +138,7 @@ test("4.2 refreshes without end cost no more than polls do, and news is seen at 
   await watched.ended;
 });
 
-test("a reorganisation that takes a registration back is seen, at the same height too", async () => {
+test("a reorganisation that reverts a registration is detected, even at the same height", async () => {
   const world = await worldOf({ nodes: 2, genesisSize: 2 });
   const own = await world.register(0);
   await world.register(1);
@@ -154,7 +154,7 @@ test("a reorganisation that takes a registration back is seen, at the same heigh
   expect((await own.blockAt(before.block.number))?.hash).toBe(after.block.hash);
 });
 
-test("where blocks come by the clock, a transaction resolves with its block", async () => {
+test("a transaction resolves with its block on a chain with a fixed block time", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 }, { blockTime: 1 });
   const own = await world.register(0);
   expect((await own.read()).view.mandate).toBe(1);
@@ -162,7 +162,7 @@ test("where blocks come by the clock, a transaction resolves with its block", as
   await expect(Promise.all(both)).resolves.toHaveLength(2);
 });
 
-test("what is not mined in time is said to be so, and replaced by the next call", async () => {
+test("a transaction that is not mined in time fails with chain.notMined, and the next call replaces it", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 }, { blockTime: 3_600 });
   const patient = await world.chain(0);
   const { wallet, instanceId } = world.enclaves[0] ?? unreachable();
@@ -187,7 +187,7 @@ test("what is not mined in time is said to be so, and replaced by the next call"
   await transactionsInPool(world, 0);
 });
 
-test("an endpoint that has not seen a transaction does not get its nonce used twice", async () => {
+test("a nonce is not used twice when the endpoint has not seen a transaction", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 });
   await world.register(0);
   const proxy = await proxyOf(world);
@@ -207,7 +207,7 @@ test("an endpoint that has not seen a transaction does not get its nonce used tw
   await expect(Promise.all(both)).resolves.toHaveLength(2);
 });
 
-test("a race that is lost between simulation and block is told with the contract's reason", async () => {
+test("a transaction that reverts after its simulation succeeded fails with the contract's reason", async () => {
   const world = await worldOf({ nodes: 2, genesisSize: 2 });
   await world.register(0);
   await world.register(1);
@@ -234,7 +234,7 @@ test("a race that is lost between simulation and block is told with the contract
   });
 });
 
-test("at the start a node waits for the chain, and says so", async () => {
+test("a starting node waits for the chain, and logs that it does", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 });
   const port = await freePort();
   const waited: string[] = [];
@@ -256,7 +256,7 @@ test("at the start a node waits for the chain, and says so", async () => {
   expect(JSON.stringify([waited, lines])).not.toMatch(/secret|v3/);
 });
 
-test("an endpoint that does not know the contract yet is waited for, and told with the reason", async () => {
+test("a node waits for an endpoint that does not know the contract yet, and reports the reason", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 });
   const proxy = await proxyOf(world);
   const nothing = JSON.stringify({ jsonrpc: "2.0", id: 1, result: "0x" });
@@ -278,7 +278,7 @@ test("an endpoint that does not know the contract yet is waited for, and told wi
   expect((await chain.read()).view.mandate).toBe(0);
 });
 
-test("another contract at the address is a clear fault at the start", async () => {
+test("another contract at the address fails the start with chain.wrongContract", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 });
   const revertsAlways = "0x5f5ffd";
   const contract = `0x${"34".repeat(20)}`;
@@ -304,7 +304,7 @@ function unreachable(): never {
   throw new Error("the world of this test has no such part");
 }
 
-test("an endpoint whose numbers fit nothing is no endpoint, and what it says is cut short", async () => {
+test("an endpoint that returns out-of-range numbers is unreachable, and its long messages are truncated", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 });
   await world.register(0);
   const proxy = await proxyOf(world);

@@ -63,7 +63,7 @@ async function open(rpcQuorum: number, callTimeoutMs = patienceMs) {
   return { chain: await world.chain(0, options), lines, counts };
 }
 
-test("where one is enough the others are spares: a node starts, reads and writes by any", async () => {
+test("with a quorum of one, a node starts, reads and writes through any working endpoint", async () => {
   tamper(0, goesAway);
   tamper(1, neverAnswers);
   const { chain } = await open(1, 2_000);
@@ -72,7 +72,7 @@ test("where one is enough the others are spares: a node starts, reads and writes
 });
 
 // protocol, "Who says what"
-test("one liar among three endpoints names no mandate to a node that asks for two", async () => {
+test("one lying endpoint of three cannot forge a mandate when the quorum is two", async () => {
   const { chain, lines, counts } = await open(2);
   await world.anvil.rpc("evm_mine");
   tamper(0, forgesMandate(99n));
@@ -88,7 +88,7 @@ test("one liar among three endpoints names no mandate to a node that asks for tw
   expect(counts.of("chain_disagreements_total")).toBe(1);
 });
 
-test("an anchor that one endpoint alone shows is none", async () => {
+test("an anchor that only one endpoint shows is ignored", async () => {
   const { chain, counts } = await open(2);
   await world.anvil.rpc("evm_mine");
   tamper(0, forgesAnchor);
@@ -97,7 +97,7 @@ test("an anchor that one endpoint alone shows is none", async () => {
   await eventually(() => counts.of("chain_disagreements_total")).toBe(1);
 });
 
-test("an endpoint that goes on lying is named once for each lie, and once when it stops", async () => {
+test("a lying endpoint is logged once for each lie, and once when it stops", async () => {
   const { chain, lines } = await open(2);
   await world.anvil.rpc("evm_mine");
   tamper(0, forgesMandate(98n));
@@ -115,7 +115,7 @@ test("an endpoint that goes on lying is named once for each lie, and once when i
   expect(lines.filter(({ level }) => level === "warn")).toHaveLength(1);
 });
 
-test("an endpoint that is away while others answer is named, once", async () => {
+test("an unreachable endpoint is logged once while others respond", async () => {
   const { chain, lines } = await open(2);
   tamper(2, goesAway);
   await chain.read();
@@ -131,7 +131,7 @@ test("an endpoint that is away while others answer is named, once", async () => 
   expect(JSON.stringify(lines[0]?.fields)).toMatch(/"endpoint":"rpc 3 .*socket hang up/);
 });
 
-test("when too few endpoints agree, nothing counts", async () => {
+test("a read fails with chain.disputed when too few endpoints agree", async () => {
   const { chain } = await open(2);
   await world.anvil.rpc("evm_mine");
   tamper(0, forgesMandate(98n));
@@ -143,7 +143,7 @@ test("when too few endpoints agree, nothing counts", async () => {
   });
 });
 
-test("endpoints that are away or silent do not stop a quorum, nor slow it down", async () => {
+test("unreachable or silent endpoints neither stop a quorum nor slow it down", async () => {
   const longerThanThisTestMay = 600_000;
   const { chain } = await open(1, longerThanThisTestMay);
   await world.anvil.rpc("evm_mine");
@@ -172,7 +172,7 @@ test("an endpoint that lags does not take the node back to an older block", asyn
   expect((await chain.read()).block).toEqual(newest.block);
 });
 
-test("short of a quorum of answers, the chain is unreachable, and each endpoint says why", async () => {
+test("a read fails with chain.unreachable and each endpoint's reason when too few respond", async () => {
   const { chain } = await open(2, 500);
   await world.anvil.rpc("evm_mine");
   tamper(0, goesAway);
@@ -184,7 +184,7 @@ test("short of a quorum of answers, the chain is unreachable, and each endpoint 
   expect(fault.reason).toMatch(/rpc 2 .*no answer in 500 ms/);
 });
 
-test("a block's hash counts when a quorum gives it", async () => {
+test("a block's hash is accepted when a quorum returns it", async () => {
   const { chain } = await open(2);
   tamper(2, async (call, answer) => {
     const text = await answer();
@@ -198,7 +198,7 @@ test("a block's hash counts when a quorum gives it", async () => {
   expect(await chain.blockAt(10_000n)).toBeNull();
 });
 
-test("a transaction goes through though two of three endpoints are useless", async () => {
+test("a transaction succeeds although two of three endpoints are down", async () => {
   const { chain } = await open(1);
   tamper(0, goesAway);
   tamper(1, goesAway);
@@ -208,7 +208,7 @@ test("a transaction goes through though two of three endpoints are useless", asy
   expect(await world.anvil.rpc<string>("eth_blockNumber")).not.toBe(before);
 });
 
-test("one liar among three endpoints does not have a wallet spend all it has", async () => {
+test("one lying endpoint of three cannot inflate the wallet's fees", async () => {
   const tenThousandGwei = '{"jsonrpc":"2.0","id":1,"result":"0x9184e72a000"}';
   for (const liar of [0, 1, 2]) {
     const { chain } = await open(2);
@@ -222,7 +222,7 @@ test("one liar among three endpoints does not have a wallet spend all it has", a
   }
 });
 
-test("answers that are no JSON-RPC make an endpoint unreachable, not the node fail", async () => {
+test("responses that are not JSON-RPC make an endpoint unreachable, and do not crash the node", async () => {
   const { chain } = await open(1);
   const garbage = ["", "<html>", "[]", "{}", '{"result":7}', '{"result":{"number":"x"}}', "null"];
   for (const text of garbage) {

@@ -3,17 +3,24 @@ import { mnemonicToAccount, privateKeyToAccount } from "viem/accounts";
 import { expect, test } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import { service, z } from "../../../node/src/framework/service.ts";
-import { nonces, signCall, speakerOf, spoken } from "../../../node/src/services/signed.ts";
+import {
+  authenticateCall,
+  nonces,
+  signatureFields,
+  signCall,
+} from "../../../node/src/services/signed.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
 import { a, json, problem } from "./members.ts";
 
 const route = "POST /notes/:id";
 const notes = service("notes", { nonces })
-  .command(route, { body: z.strictObject({ ...spoken, text: z.string() }) }, (c) => ({
-    by: speakerOf(c),
+  .command(route, { body: z.strictObject({ ...signatureFields, text: z.string() }) }, (c) => ({
+    by: authenticateCall(c),
     text: c.body.text,
   }))
-  .command("POST /hello", { body: z.strictObject(spoken) }, (c) => ({ by: speakerOf(c) }));
+  .command("POST /hello", { body: z.strictObject(signatureFields) }, (c) => ({
+    by: authenticateCall(c),
+  }));
 const key = `0x${"a1".repeat(32)}` as const;
 const params = { id: "März 7" };
 

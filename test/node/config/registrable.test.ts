@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createContractCalls } from "../../../node/src/chain/contract/calls.ts";
-import { type RpcRefusal, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint, type RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { revertText } from "../../../node/src/chain/errors.ts";
 import { readConfig } from "../../../node/src/config/config.ts";
 import { bootKey } from "../../../node/src/consensus/state/ids.ts";
@@ -41,7 +41,7 @@ async function registers(endpoints: typeof good): Promise<boolean> {
   let refusal = "";
   const calls = createContractCalls(async ({ data }) => {
     const call = { from: wallet, to: contract, data };
-    const asked = rpcEndpoint(anvil.url, 0, patienceMs).call("eth_call", [call, "latest"]);
+    const asked = createRpcEndpoint(anvil.url, 0, patienceMs).call("eth_call", [call, "latest"]);
     refusal = await asked.then(
       () => "none",
       (error) => revertText((error as RpcRefusal).revertData ?? ""),

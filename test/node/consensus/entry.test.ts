@@ -31,7 +31,7 @@ test("an entry reads back as itself", () => {
   );
 });
 
-test("whatever the bytes, reading never throws", () => {
+test("reading an entry never throws, for any bytes", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
       const entry = readEntry(bytes, noHash, sha256);
@@ -40,7 +40,7 @@ test("whatever the bytes, reading never throws", () => {
   );
 });
 
-test("a damaged entry is none, or another one with another hash", () => {
+test("a damaged entry is rejected, or has a different hash", () => {
   fc.assert(
     fc.property(entries, fc.nat(), fc.integer({ min: 1, max: 255 }), (entry, at, flip) => {
       const bytes = Uint8Array.from(entry.bytes);
@@ -51,7 +51,7 @@ test("a damaged entry is none, or another one with another hash", () => {
   );
 });
 
-test("a cut entry that is no command is none", () => {
+test("a truncated entry that is not a command is rejected", () => {
   fc.assert(
     fc.property(entries, fc.nat(), (entry, length) => {
       fc.pre(entry.body.kind !== "command");
@@ -61,7 +61,7 @@ test("a cut entry that is no command is none", () => {
   );
 });
 
-test("the hash covers all that came before", () => {
+test("an entry's hash covers all earlier entries", () => {
   const elsewhere = hash("1".repeat(64));
   fc.assert(
     fc.property(entries, ({ bytes, hash: here }) => {

@@ -80,7 +80,7 @@ function expectEqual({ log, plain }: Pair): void {
   }
 }
 
-test("a log, and every value it ever had, agrees with a plain array", () => {
+test("a log and all its earlier versions match a plain array", () => {
   fc.assert(
     fc.property(acts, (played) => {
       const history: Pair[] = [{ log: logAfter(origin), plain: { before: origin, entries: [] } }];
@@ -108,7 +108,7 @@ test("a batch holds as many entries as fit, and one at least", () => {
 });
 
 // "the log with the greatest (lastTerm, lastIndex)"
-test("the later term is the greater log, then the longer one", () => {
+test("logs are ordered by their last term, then by length", () => {
   const at = (inTerm: number, index: number) => ({ ...origin, term: term(inTerm), index });
   expect(isGreater(at(2, 1), at(1, 9))).toBe(true);
   expect(isGreater(at(1, 9), at(2, 1))).toBe(false);

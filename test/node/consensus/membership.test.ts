@@ -23,14 +23,14 @@ const fold = (...bodies: readonly Body[]): OpenMembership =>
 
 // "A member's valid boot key is the one in its latest `rejoin` or cold `term-start` in the log,
 // committed or not;"
-test("the latest rejoin names the boot that speaks for a member", () => {
+test("the latest rejoin names a member's valid boot", () => {
   const membership = fold(start, rejoinOf(1, 2), command(1), rejoinOf(1, 3));
   expect(validBoot(membership, genesis, b.member)).toBe(bootOf(1, 3).bootKey);
   expect(validBoot(membership, genesis, a.member)).toBe(a.bootKey);
   expect(membership.namedAt.get(b.member)).toBe(4);
 });
 
-test("a cold start replaces what rejoins said", () => {
+test("a cold start overrides earlier rejoins", () => {
   const cold = rosterOfBoots([bootOf(0, 2), bootOf(1, 4), c]);
   const [, beginning = noHash] = coldAfter(viewOf(genesis, 1, a), cold, 1).beginnings;
   const membership = fold(start, rejoinOf(1, 2), termStart(cold, { cold: true, beginning }));
@@ -46,7 +46,7 @@ test("a later term-start does not bring an older boot back", () => {
   expect(validBoot(membership, genesis, b.member)).toBe(bootOf(1, 2).bootKey);
 });
 
-test("a member that left and was admitted again speaks by its new boot", () => {
+test("a member that left and was readmitted counts by its new boot", () => {
   const without = { ...start, roster: rosterOfBoots([a, b]) };
   const readmitted = { ...start, roster: rosterOfBoots([a, b, bootOf(2, 2)]) };
   const settled = fold(start, without, { kind: "mark" }, readmitted);
@@ -54,7 +54,7 @@ test("a member that left and was admitted again speaks by its new boot", () => {
 });
 
 // "A member that is listed again before its removal is settled keeps the boot that spoke for it."
-test("a removal that the chain takes back does not bring an older boot back", () => {
+test("a removal that the chain reverts does not bring an older boot back", () => {
   const without = (...boots: readonly Boot[]) => ({ ...start, roster: rosterOfBoots(boots) });
   const started = [start, rejoinOf(1, 2), rejoinOf(2, 2), without(a, c), without(a, b), start];
   // Each term-start has another term, so that none proves the one before to be committed.
@@ -67,7 +67,7 @@ test("a removal that the chain takes back does not bring an older boot back", ()
 });
 
 // "the contract's roster gives it only for a member that no `term-start` lists yet."
-test("the contract's roster speaks only for a member that the log does not list", () => {
+test("the contract's roster applies only to a member that the log does not list", () => {
   const grown = rosterOfBoots([bootOf(0, 9), b, c, bootOf(3)]);
   expect(validBoot(fold(start), grown, bootOf(3).member)).toBe(bootOf(3).bootKey);
   expect(validBoot(fold(start), grown, a.member)).toBe(a.bootKey);
@@ -75,7 +75,7 @@ test("the contract's roster speaks only for a member that the log does not list"
 });
 
 // "A log names a boot key once".
-test("every key that the log named is remembered, whoever speaks now", () => {
+test("every key that the log named is remembered, even if it is no longer valid", () => {
   const { named } = fold(start, rejoinOf(1, 2), rejoinOf(1, 3));
   const keys = [a, b, c, bootOf(1, 2), bootOf(1, 3)].map(({ bootKey }) => bootKey);
   expect([...named].sort()).toEqual(keys.sort());
@@ -88,7 +88,7 @@ test("a committed term-start settles the rosters before it", () => {
   expect(dropReplacedRosters(membership, 9).rosters.map(({ index }) => index)).toEqual([3]);
 });
 
-test("folding in parts gives what folding at once gives", () => {
+test("folding entries in parts gives the same result as folding them at once", () => {
   const body: fc.Arbitrary<Body> = fc.oneof(
     fc.constant(start),
     fc.constant(command(7)),

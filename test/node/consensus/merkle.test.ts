@@ -27,7 +27,7 @@ function keptPath(place: { index: number; size: number }, before: number): reado
   return inclusionPath(place, createSubtreeLookup(frontier, hashAt, tree), tree);
 }
 
-test("the frontier's root is the tree head of the definition, at every size", () => {
+test("the frontier's root equals the RFC 9162 tree head at every size", () => {
   const entries = hashesUpTo(130);
   let frontier = emptyFrontier;
   for (const [index, entry] of entries.entries()) {
@@ -64,7 +64,7 @@ test("the path of any entry kept proves the root, wherever the log begins", () =
   );
 });
 
-test("there is no path of an entry before the log", () => {
+test("an entry before the start of the log has no path", () => {
   expect(() => keptPath({ index: 3, size: 9 }, 4)).toThrow("the log begins after entry 4");
 });
 

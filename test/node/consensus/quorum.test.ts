@@ -34,7 +34,7 @@ test("a quorum without a member and one with it share another member", () => {
   );
 });
 
-test("who is not on the roster does not count", () => {
+test("a member that is not on the roster does not count", () => {
   expect(isQuorumOfEach([rosterOfSlots(0, 1, 2)], members(0, 3, 4))).toBe(false);
   expect(isQuorumOfEach([rosterOfSlots(0, 1, 2)], members(0, 2, 4))).toBe(true);
 });
@@ -50,7 +50,7 @@ const reachedBySlot = fc.array(fc.option(fc.integer({ min: 0, max: 20 }), { nil:
   maxLength: 7,
 });
 
-test("the index that a quorum holds is the greatest that the plain count finds", () => {
+test("the quorum index equals the greatest one that a plain count finds", () => {
   fc.assert(
     fc.property(reachedBySlot, reachedBySlot, (first, second) => {
       const reached = new Map(
@@ -69,6 +69,6 @@ test("the index that a quorum holds is the greatest that the plain count finds",
   );
 });
 
-test("no roster holds nothing", () => {
+test("the quorum index of an empty list of rosters is 0", () => {
   expect(indexHeldByQuorum([], new Map())).toBe(0);
 });

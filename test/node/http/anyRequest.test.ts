@@ -30,7 +30,7 @@ const headers = fc.record({
   "idempotency-key": fc.string({ unit: "grapheme-ascii" }).map((key) => key.trim()),
 });
 
-test("whatever is sent, the answer is a success or a problem document with a 4xx", async () => {
+test("any request gets a success or a 4xx problem document", async () => {
   const app = createApp(fixture());
   const methods = fc.constantFrom("GET", "POST", "PUT", "DELETE", "OPTIONS");
   await fc.assert(

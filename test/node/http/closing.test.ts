@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { expect, test } from "vitest";
 import { held, host, increment, start, untilClosed } from "./wire.ts";
 
-test("closing lets a request under way finish, and ends idle connections at once", async () => {
+test("closing lets a request in flight finish, and ends idle connections at once", async () => {
   const { service, arrived, letGo } = held();
   const { open, server } = await start(service, { drainMs: 60_000 });
   const [busy, idle] = [await open(), await open()];
@@ -20,7 +20,7 @@ test("closing lets a request under way finish, and ends idle connections at once
   await closed;
 });
 
-test("closing takes no new connection", async () => {
+test("closing refuses new connections", async () => {
   const { service, arrived, letGo } = held();
   const { open, server } = await start(service);
   const busy = await open();
@@ -34,7 +34,7 @@ test("closing takes no new connection", async () => {
   await closed;
 });
 
-test("closing cuts what is not finished in time", async () => {
+test("closing drops requests that do not finish in time", async () => {
   const { service, arrived } = held();
   const { open, server } = await start(service, { drainMs: 50 });
   const busy = await open();
@@ -45,7 +45,7 @@ test("closing cuts what is not finished in time", async () => {
   expect(await said).toBe("");
 });
 
-test("closing twice is closing once", async () => {
+test("closing twice is harmless", async () => {
   const { server } = await start();
   await Promise.all([server.close(), server.close()]);
 });

@@ -28,25 +28,22 @@ const waysToWrite = [
   ["DELETE", "/flags/dark"],
 ] as const;
 
-test.each(waysToWrite)(
-  "of web pages, the node's own and listed ones may %s %s",
-  async (method, path) => {
-    const { ask, origin } = await start();
-    const port = origin.replace(/^.*:/, "");
-    const statusFor = async (of: string) => {
-      const { status, headers } = await ask(path, { method, headers: { origin: of } });
-      return [status, headers.get("access-control-allow-origin")];
-    };
-    for (const may of [origin, endpoint, listed]) expect(await statusFor(may)).toEqual([200, may]);
-    const others = [
-      ...["https://elsewhere.example", "null", `https://${host}:${port}`, `http://${host}:1`],
-      ...["http://node.example", `${listed}.evil.example`, "http://app.example"],
-    ];
-    for (const other of others) expect(await statusFor(other)).toEqual([403, null]);
-  },
-);
+test.each(waysToWrite)("only the node's own and listed origins may %s %s", async (method, path) => {
+  const { ask, origin } = await start();
+  const port = origin.replace(/^.*:/, "");
+  const statusFor = async (of: string) => {
+    const { status, headers } = await ask(path, { method, headers: { origin: of } });
+    return [status, headers.get("access-control-allow-origin")];
+  };
+  for (const may of [origin, endpoint, listed]) expect(await statusFor(may)).toEqual([200, may]);
+  const others = [
+    ...["https://elsewhere.example", "null", `https://${host}:${port}`, `http://${host}:1`],
+    ...["http://node.example", `${listed}.evil.example`, "http://app.example"],
+  ];
+  for (const other of others) expect(await statusFor(other)).toEqual([403, null]);
+});
 
-test("a name that was made to lead here is no page of this node's, whatever it sends", async () => {
+test("a page under a DNS-rebound name is refused, whatever it sends", async () => {
   const { open, server } = await start();
   const name = `rebound.example:${server.port}`;
   const socket = await open();
@@ -58,7 +55,7 @@ test("a name that was made to lead here is no page of this node's, whatever it s
   expect(text).toMatch(/^HTTP\/1.1 403 .*"code":"request.origin"/s);
 });
 
-test("browsers that ask are told what listed pages may send, and nothing for others", async () => {
+test("a preflight request is granted only for listed origins", async () => {
   const { ask } = await start();
   const asked = async (origin: string) => {
     const { headers } = await ask("/v3/kv/put", { method: "OPTIONS", headers: { origin } });
@@ -69,7 +66,7 @@ test("browsers that ask are told what listed pages may send, and nothing for oth
 });
 
 test.each(["/increment", "/increment?forward=true"])(
-  "a request to %s keeps its client's id, in the answer, the problem and the log",
+  "a request to %s keeps its client's id in the response, the problem document and the log",
   async (path) => {
     const lines: object[] = [];
     const log = { ...fixture().log, error: (fields: object) => void lines.push(fields) };
@@ -84,7 +81,7 @@ test.each(["/increment", "/increment?forward=true"])(
   },
 );
 
-test("a request without a sane id gets one of its own", async () => {
+test("a request without a valid id gets a new one", async () => {
   const { ask } = await start();
   const ids = [];
   for (const given of ['"},{"', "x".repeat(129), ""]) {
@@ -95,7 +92,7 @@ test("a request without a sane id gets one of its own", async () => {
   expect(new Set(ids).size).toBe(3);
 });
 
-test("beyond the rate limit a caller is refused before its body is read, but may ask for health", async () => {
+test("a caller over the rate limit is refused before its body is read, but may still check /health", async () => {
   const { ask } = await start({ rateLimit: 1 });
   // Two of these may pass, if they fall into different seconds. Three cannot in the time that this takes.
   const answers = await Promise.all([1, 2, 3, 4].map(() => ask("/status")));

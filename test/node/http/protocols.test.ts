@@ -36,7 +36,7 @@ const fields = (type: string, path = "/etcdserverpb.KV/Range") =>
   ]);
 
 test.each(["application/grpc", "text/plain"])(
-  "a call of %s whose connection is broken in the same breath harms nobody",
+  "a call of %s followed at once by a protocol error does not harm the server",
   async (type) => {
     const { server } = await start();
     const call = frame(headers, endOfHeaders, 1, fields(type));
@@ -48,7 +48,7 @@ test.each(["application/grpc", "text/plain"])(
 );
 
 test.each(["application/grpc", "text/plain"])(
-  "a call of %s that its client calls an error harms nobody",
+  "a call of %s that its client resets with an error does not harm the server",
   async (type) => {
     const { server } = await start();
     const session = connect(`http://${host}:${server.port}`);
@@ -63,7 +63,7 @@ test.each(["application/grpc", "text/plain"])(
   },
 );
 
-test("what is asked for and taken back in one breath is never carried out", async () => {
+test("a call that is sent and cancelled in one piece is never executed", async () => {
   const store = loneStore();
   const asked: string[] = [];
   const carryOut: typeof store.carryOut = (request, signal) => {
@@ -87,7 +87,7 @@ test("what is asked for and taken back in one breath is never carried out", asyn
   expect(asked).toEqual(["b"]);
 });
 
-test("what HTTP/2 begins with is known however it is cut", async () => {
+test("the HTTP/2 preface is recognised however it is split", async () => {
   const { server } = await start();
   const socket = connectTo({ port: server.port, host, noDelay: true });
   onTestFinished(() => void socket.destroy());
@@ -101,13 +101,13 @@ test("what HTTP/2 begins with is known however it is cut", async () => {
   expect((bytes as Buffer)[3]).toBe(settings);
 });
 
-test("half of what HTTP/2 begins with is waited for as long as half a request", async () => {
+test("half an HTTP/2 preface times out like half a request", async () => {
   const { server } = await start({}, { limits: { ...httpLimits, headersMs: 30 } });
   const heard = await converse(server.port, [hello.subarray(0, 10)]);
   expect(heard.toString()).toMatch(/^HTTP\/1.1 408/);
 });
 
-test("beyond the most calls under way, the oldest ends and its client is told", async () => {
+test("the oldest call is reset when too many are open", async () => {
   const { server } = await start({}, { limits: { ...httpLimits, callsMax: 2 } });
   const session = connect(`http://${host}:${server.port}`);
   onTestFinished(() => session.destroy());
@@ -127,7 +127,7 @@ test("beyond the most calls under way, the oldest ends and its client is told", 
   ]);
 });
 
-test("beyond the rate limit calls of gRPC are refused by their code, and watches wait", async () => {
+test("over the rate limit, unary gRPC calls are refused and watches wait", async () => {
   const { server } = await start({}, { rateLimit: 1 });
   const session = connect(`http://${host}:${server.port}`);
   onTestFinished(() => session.destroy());

@@ -24,7 +24,7 @@ const forms: [name: string, headers: string[], body?: string][] = [
 ];
 
 test.each(forms)(
-  "an increment with %s is answered alike on both ways",
+  "an increment with %s gets the same response from the fast path and the router",
   async (_n, headers, body) => {
     const answers: string[] = [];
     for (const target of ["/increment", "/increment?forward=true"]) {
@@ -41,7 +41,7 @@ test.each(forms)(
   },
 );
 
-test("a failed increment is answered alike on both ways", async () => {
+test("a failed increment gets the same response from the fast path and the router", async () => {
   const { open } = await start({ command: () => Promise.reject(new Error("a bug")) });
   const socket = await open();
   for (const target of ["/increment", "/increment?forward=true"]) {
@@ -50,7 +50,7 @@ test("a failed increment is answered alike on both ways", async () => {
   }
 });
 
-test("one connection carries many requests, on either way", async () => {
+test("one connection carries many requests, for the fast path and the router", async () => {
   const { open } = await start();
   const socket = await open();
   for (const target of ["/increment", "/increment?forward=false", "/increment"]) {
@@ -87,7 +87,7 @@ test("a body that grows too large in chunks is refused", async () => {
   expect(asked).toEqual([]);
 });
 
-test("a client that goes away in the middle of its body changes nothing", async () => {
+test("a client that disconnects in the middle of its body changes nothing", async () => {
   const { open, asked, logged } = await start();
   const gone = await open();
   gone.write(increment("/increment", [json, "content-length: 9"]));
@@ -136,7 +136,7 @@ async function nextServer(): Promise<Server> {
   return server;
 }
 
-test("a client that stalls in its headers is told and loses its connection", async () => {
+test("a client that stalls in its headers gets 408 and loses its connection", async () => {
   const { open } = await start({}, { limits: { ...httpLimits, checkMs: 20 } });
   const [server, socket] = [nextServer(), await open()];
   socket.write("GET /status HTTP/1.1\r\nhost: node\r\n\r\n");
@@ -148,7 +148,7 @@ test("a client that stalls in its headers is told and loses its connection", asy
   expect(answer).toContain(`expected the headers within ${httpLimits.headersMs} ms`);
 });
 
-test("a client that stalls in its body loses its connection, and nothing happened", async () => {
+test("a client that stalls in its body loses its connection, and nothing is executed", async () => {
   const limits = { ...httpLimits, headersMs: 50, requestMs: 60, checkMs: 20 };
   const { open, asked } = await start({}, { limits });
   const socket = await open();
@@ -157,7 +157,7 @@ test("a client that stalls in its body loses its connection, and nothing happene
   expect(asked).toEqual([]);
 });
 
-test("a body that stalls is given up, though its client never reads that it was", async () => {
+test("reading a stalled body fails, even if the client never reads the refusal", async () => {
   const given = Promise.withResolvers<unknown>();
   const next = nextServer();
   const reader = service("reader", {}).raw("POST /read", { open: true }, async ({ read }) => {
@@ -179,7 +179,7 @@ test("a body that stalls is given up, though its client never reads that it was"
   });
 });
 
-test("garbage behind a request under way is never taken for its answer", async () => {
+test("garbage after a request in flight closes the connection without a refusal", async () => {
   const { service, arrived } = held();
   const { open } = await start(service);
   const socket = await open();
@@ -189,7 +189,7 @@ test("garbage behind a request under way is never taken for its answer", async (
   expect(await untilClosed(socket)).toBe("");
 });
 
-test("a body that breaks off is refused, as it is the request under way that is broken", async () => {
+test("a body with broken chunks is refused with 400", async () => {
   const { open, asked, logged } = await start();
   const broken = [
     "transfer-encoding: xchunked\r\n\r\n",
@@ -207,7 +207,7 @@ test("a body that breaks off is refused, as it is the request under way that is 
   expect(logged).toEqual([]);
 });
 
-test("a client that goes away in the middle of its chunks is no failure of the node's", async () => {
+test("a client that disconnects in the middle of its chunks is not logged as a node failure", async () => {
   const { open, counted, logged } = await start();
   const gone = await open();
   gone.write(increment("/increment", [json, "transfer-encoding: chunked"]));
@@ -217,7 +217,7 @@ test("a client that goes away in the middle of its chunks is no failure of the n
   expect(logged).toEqual([]);
 });
 
-test("an expectation that nobody knows is passed over", async () => {
+test("an unknown Expect header is ignored", async () => {
   const { open } = await start();
   const socket = await open();
   socket.write("GET /status HTTP/1.1\r\nhost: node\r\nexpect: a miracle\r\n\r\n");
@@ -235,7 +235,7 @@ test("connections over the limit are dropped and counted", async () => {
   expect(await nextAnswer(first)).toMatch(/^HTTP\/1.1 200/);
 });
 
-test("behind a gateway fewer connections are taken, so that it still passes on the next ones", async () => {
+test("fewer connections are accepted behind a gateway, so that it can still forward new ones", async () => {
   const limits = { ...httpLimits, gatewayConnectionsMax: 1 };
   const { open, counted } = await start({}, { limits, isBehindGateway: true });
   await open();
@@ -244,7 +244,10 @@ test("behind a gateway fewer connections are taken, so that it still passes on t
 });
 
 test("idle connections up to the limit do not keep others out", async () => {
-  const { open } = await start({}, { limits: { ...httpLimits, connectionsMax: 1, askMs: 0 } });
+  const { open } = await start(
+    {},
+    { limits: { ...httpLimits, connectionsMax: 1, firstRequestMs: 0 } },
+  );
   const idle = await open();
   idle.write(increment("/increment"));
   expect(await nextAnswer(idle)).toMatch(/^HTTP\/1.1 200/);
@@ -261,8 +264,11 @@ test.each([
   ["half a request", "GET /hea"],
   ["half of what HTTP/2 begins with", "PRI * HT"],
   ["what HTTP/2 begins with", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"],
-])("connections that have said no more than %s do not keep others out", async (_what, words) => {
-  const { open } = await start({}, { limits: { ...httpLimits, connectionsMax: 1, askMs: 0 } });
+])("connections that have sent no more than %s do not keep others out", async (_what, words) => {
+  const { open } = await start(
+    {},
+    { limits: { ...httpLimits, connectionsMax: 1, firstRequestMs: 0 } },
+  );
   const silent = await open();
   silent.write(words);
   const ended = untilClosed(silent);
@@ -300,6 +306,6 @@ test("pages of other sites change nothing, however a browser has them send it", 
   expect([await send("/increment", page), await send("/increment", form)]).toEqual([403, 400]);
 });
 
-test("clients leave members' channels room within the gateway's 2,000 connections", () => {
+test("the limit on client connections leaves room for members within the gateway's 2,000", () => {
   expect(httpLimits.gatewayConnectionsMax).toBeLessThanOrEqual(2_000 - 100);
 });

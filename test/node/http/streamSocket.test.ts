@@ -25,7 +25,7 @@ const key = btoa("k");
 const largePut = JSON.stringify({ key, value: btoa("x".repeat(500_000)) });
 const watching = JSON.stringify({ create_request: { key } });
 
-test("routes answer as over HTTP/1.1, several at once on one connection", async () => {
+test("routes respond as over HTTP/1.1, several at once on one connection", async () => {
   const { ask } = await open();
   const [raised, missing, head] = await Promise.all([
     ask("POST", "/increment", '{"by":2}', { "content-type": "application/json" }),
@@ -40,7 +40,7 @@ test("routes answer as over HTTP/1.1, several at once on one connection", async 
   expect(head).toMatchObject({ head: { ":status": 200 }, text: "" });
 });
 
-test("a request that the server cannot read is told why", async () => {
+test("a request that the server cannot parse is refused with the reason", async () => {
   const { ask } = await open();
   const { head, text } = await ask("FOO", "/status", "");
   expect(head[":status"]).toBe(400);
@@ -57,7 +57,7 @@ test.each([{}, { "content-length": largePut.length }])(
   },
 );
 
-test("a watch is told of changes until its client resets the stream", async () => {
+test("a watch receives changes until its client resets the stream", async () => {
   const { ask, begin, server } = await open();
   const watch = begin("POST", "/v3/watch").end(watching);
   expect(String(await once(watch, "data"))).toContain('"created":true');
@@ -69,7 +69,7 @@ test("a watch is told of changes until its client resets the stream", async () =
   await expect.poll(() => server.calls.watching().calls, patience).toBe(0);
 });
 
-test("a body that is too large is refused before it has come", async () => {
+test("a body that is too large is refused before it has arrived", async () => {
   const { begin } = await open({ lingerMs: 100 });
   const stream = begin("POST", "/v3/kv/put", { "content-length": 60_000_000 });
   stream.write("{");
@@ -80,8 +80,8 @@ test("a body that is too large is refused before it has come", async () => {
   expect(stream.rstCode).toBe(constants.NGHTTP2_NO_ERROR);
 });
 
-test("a client that does not take its answer loses that stream, and no other", async () => {
-  const { ask, begin, counted } = await open({ takeMs: 50, checkMs: 10 });
+test("a client that does not read its response loses that stream, and no other", async () => {
+  const { ask, begin, counted } = await open({ readTimeoutMs: 50, checkMs: 10 });
   await ask("POST", "/v3/kv/put", largePut);
   const unread = begin("POST", "/v3/kv/range").end(JSON.stringify({ key }));
   await expect.poll(() => counted, patience).toContain("http_connections_dropped_total stalled");
@@ -89,7 +89,7 @@ test("a client that does not take its answer loses that stream, and no other", a
   expect((await ask("GET", "/health")).head[":status"]).toBe(200);
 });
 
-test("no more requests are open than connections may be: the oldest makes room", async () => {
+test("open requests are limited like connections, and the oldest is reset", async () => {
   const { ask, begin } = await open({ connectionsMax: 2 });
   const [oldest, other] = [0, 1].map(() => begin("POST", "/v3/watch").end(watching).resume());
   expect((await ask("GET", "/health")).head[":status"]).toBe(200);

@@ -49,7 +49,7 @@ test("a client that speaks plain HTTP is told that this port speaks TLS", async 
   expect(asked).toEqual([]);
 });
 
-test("a client that speaks plain HTTP, and does not leave when told, is cut", async () => {
+test("a plain HTTP client that stays connected after its refusal is disconnected", async () => {
   const { server } = await start();
   holdTimeouts();
   const socket = connect({ port: server.port, host, allowHalfOpen: true });
@@ -82,7 +82,7 @@ test.each([
   await expect.poll(call).toMatch(/^HTTP\/1.1 200/);
 });
 
-test("bytes that only begin like a handshake are counted; a client that looks and leaves is not", async () => {
+test("a broken handshake is counted, and a client that only probes the port is not", async () => {
   const { server, counted } = await start();
   const visitor = await knock(server.port);
   visitor.destroy();
@@ -97,7 +97,7 @@ test("bytes that only begin like a handshake are counted; a client that looks an
   await expect.poll(() => counted).toEqual(["http_connections_dropped_total handshake"]);
 });
 
-test("closing cuts those who are still in their handshake", async () => {
+test("closing drops clients that are still in their handshake", async () => {
   const { server } = await start({}, { drainMs: 50 });
   const [silent, halfway] = [await knock(server.port), await knock(server.port)];
   halfway.write(Buffer.of(0x16, 3, 1, 2, 0, 1));
@@ -106,7 +106,7 @@ test("closing cuts those who are still in their handshake", async () => {
   await closed;
 });
 
-test("a key made in the enclave is served with TLS 1.3 alone, and HTTP/2 to all who offer it", async () => {
+test("a key made in the enclave is served with TLS 1.3 only, and HTTP/2 to clients that offer it", async () => {
   const { server } = await start();
   const { port } = server;
   expect(await agreement(port, {})).toBe("TLSv1.3 without ALPN");

@@ -8,7 +8,7 @@ import type {
   MemberStatus,
   NodeApi,
 } from "../../../node/src/runtime/nodeApi.ts";
-import { loadBuiltIn, nothingOutside } from "../../../node/src/services/load.ts";
+import { loadBuiltIn, noExternalSystems } from "../../../node/src/services/load.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { base64, client } from "../http/etcd/client.ts";
 import { fixture, status } from "../http/fixture.ts";
@@ -174,7 +174,7 @@ test("/health says healthy with 200, and keeps the numeric status of a problem d
 });
 
 test("the fields are absent while the counter is switched off", async () => {
-  const services = await loadBuiltIn(nothingOutside, ["counter"]);
+  const services = await loadBuiltIn(noExternalSystems, ["counter"]);
   const response = await createApp({ ...fixture(), services }).request("/status");
   expect(await response.json()).toEqual(status);
 });

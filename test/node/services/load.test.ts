@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { listKeysWithOption } from "../../../node/src/framework/command.ts";
 import {
   loadBuiltIn,
-  nothingOutside,
-  refuseSwitchingOff,
+  noExternalSystems,
+  validateDisabledServices,
 } from "../../../node/src/services/load.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { isWithin } from "../../../node/src/store/bytes.ts";
@@ -13,7 +13,7 @@ const names = services.map(({ name }) => name);
 test.each([...names.map((name) => [[name]]), [names]])(
   "without %j, clients still cannot write guarded keys",
   async (off) => {
-    const left = await loadBuiltIn(nothingOutside, off);
+    const left = await loadBuiltIn(noExternalSystems, off);
     expect(left.filter(({ name }) => off.includes(name))).toEqual([]);
     const guarded = listKeysWithOption("guarded", left);
     const open = listKeysWithOption("guarded", services).filter(
@@ -24,14 +24,14 @@ test.each([...names.map((name) => [[name]]), [names]])(
 );
 
 test("a service can be disabled only together with those that need it", () => {
-  expect(refuseSwitchingOff(names, nothingOutside)).toBeNull();
-  expect(refuseSwitchingOff(["workers", "reputation"], nothingOutside)).toMatch(
+  expect(validateDisabledServices(names, noExternalSystems)).toBeNull();
+  expect(validateDisabledServices(["workers", "reputation"], noExternalSystems)).toMatch(
     /^jobs needs workers/,
   );
-  expect(refuseSwitchingOff(["job"], nothingOutside)).toMatch(
+  expect(validateDisabledServices(["job"], noExternalSystems)).toMatch(
     /^expected some of counter, .* got "job"/,
   );
-  expect(refuseSwitchingOff(names, { ...nothingOutside, databaseUrl: "postgres://a/b" })).toMatch(
-    /mirror/,
-  );
+  expect(
+    validateDisabledServices(names, { ...noExternalSystems, databaseUrl: "postgres://a/b" }),
+  ).toMatch(/mirror/);
 });

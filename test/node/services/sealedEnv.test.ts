@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
-import { signerOfText } from "../../../node/src/chain/signed/signatures.ts";
+import { recoverTextSigner } from "../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../node/src/framework/memberWord.ts";
 import { deployments } from "../../../node/src/services/deployments/index.ts";
 import { jobs } from "../../../node/src/services/jobs/index.ts";
 import {
-  envKey,
+  deriveEnvKey,
+  envKeyStatementText,
   type Owner,
   openEnv,
-  privateKeyAt,
   sealEnv,
-  wordOnKey,
+  serveEnvKey,
 } from "../../../node/src/services/sealedEnv.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
 
@@ -21,17 +21,17 @@ const { chainId, contract } = cluster;
 const shop: Owner = { chainId, contract, service: "deployments", owner: "shop" };
 
 test("variables sealed for a deployment open only under its name, and not for a job", async () => {
-  const answer = await (await envKey(here, "deployments")).json();
+  const answer = await (await serveEnvKey(here, "deployments")).json();
   const { publicKey, signature } = answer as { publicKey: string; signature: string };
-  const word = memberWord("deployments", wordOnKey(shop, publicKey));
-  expect(signerOfText(word, signature)).toBe(member);
+  const word = memberWord("deployments", envKeyStatementText(shop, publicKey));
+  expect(recoverTextSigner(word, signature)).toBe(member);
 
   const sealed = await sealEnv({ TOKEN: "hidden" }, publicKey, shop);
-  const key = await privateKeyAt(here);
+  const key = await deriveEnvKey(here);
   expect(await openEnv(sealed, key, shop)).toEqual({ TOKEN: "hidden" });
   await expect(openEnv(sealed, key, { ...shop, owner: "copy" })).rejects.toThrow();
   await expect(openEnv(sealed, key, { ...shop, service: "jobs" })).rejects.toThrow();
-  const ofJobs = await privateKeyAt(at(jobs, member, noChain));
+  const ofJobs = await deriveEnvKey(at(jobs, member, noChain));
   await expect(openEnv(sealed, ofJobs, shop)).rejects.toThrow();
 });
 
@@ -48,7 +48,7 @@ test("variables that release 0.2.0 sealed still open, and its public key is the 
   ].join("");
   const owner = { ...shop, chainId: 31_337, contract: `0x${"c0".repeat(20)}` };
   expect(await openEnv(sealed, privateKey, owner)).toEqual({ TOKEN: "secret" });
-  const response = await envKey({ ...here, secret: async () => privateKey }, "deployments");
+  const response = await serveEnvKey({ ...here, secret: async () => privateKey }, "deployments");
   expect(await response.json()).toMatchObject({
     publicKey: "847c0d2c375234f365e660955187a3735a0f7613d1609d3a6a4d8c53aeaa5a22",
   });

@@ -3,11 +3,11 @@ import { privateKeyToAccount } from "viem/accounts";
 import { expect, test } from "vitest";
 import { service, z } from "../../../node/src/framework/service.ts";
 import {
-  addressOf,
+  authenticateCall,
   nonces,
+  signatureFields,
   signCall,
-  speakerOf,
-  spoken,
+  signerAddress,
 } from "../../../node/src/services/signed.ts";
 import { sortedJson, typedCall } from "../../../node/src/services/typedCall.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
@@ -15,8 +15,8 @@ import { inMemory } from "../../../node/src/testing/inMemory.ts";
 const [ann, bob] = [`0x${"a1".repeat(32)}`, `0x${"b0".repeat(32)}`] as const;
 const notes = service("notes", { nonces }).command(
   "POST /notes/:id/say",
-  { body: z.strictObject({ ...spoken, text: z.string().default("hm") }) },
-  (c) => ({ by: speakerOf(c), text: c.body.text }),
+  { body: z.strictObject({ ...signatureFields, text: z.string().default("hm") }) },
+  (c) => ({ by: authenticateCall(c), text: c.body.text }),
 );
 const route = "POST /notes/:id/say";
 const place = { params: { id: "7" } };
@@ -26,7 +26,7 @@ test("a signed call is attributed to its signer, once per nonce", () => {
   const cluster = inMemory([notes]);
   const say = (body: unknown) => cluster.call(route, { ...place, body });
   const body = signCall(ann, cluster.cluster, speech);
-  expect(say(body)).toEqual({ status: 200, body: { by: addressOf(ann), text: "hello" } });
+  expect(say(body)).toEqual({ status: 200, body: { by: signerAddress(ann), text: "hello" } });
   expect(say(body)).toMatchObject({ status: 409, body: { code: "nonce.used", last: 5 } });
   // Another address has its own nonces, and values that a schema adds are not signed.
   const short = signCall(bob, cluster.cluster, { ...speech, body: {}, nonce: 1 });
@@ -40,7 +40,7 @@ test("a signature is valid only for its own call, cluster and address", () => {
   for (const body of [
     { ...signed, text: "goodbye" },
     { ...signed, nonce: 6 },
-    { ...signed, by: addressOf(bob) },
+    { ...signed, by: signerAddress(bob) },
     { ...signed, signature: `0x${"ff".repeat(65)}` },
     signCall(ann, domain, { ...speech, route: "POST /notes/8/say" }),
     signCall(ann, { ...domain, chainId: 1 }, speech),

@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { readResult, toCallCommand, toRequest } from "../../../node/src/framework/command.ts";
-import { addressOf, signCall } from "../../../node/src/services/signed.ts";
+import { signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import { workers } from "../../../node/src/services/workers/index.ts";
 import { loneCluster, loneStore } from "../../support/loneStore.ts";
 import { ann, annsAddress, bob, bobsAddress, createMarket, keyOf } from "./jobs/market.ts";
@@ -174,7 +174,7 @@ test("a member is verified by its own attestation", () => {
   const { cluster, call, get } = createMarket();
   const [member = ""] = cluster.cluster.members;
   const key = keyOf("1e");
-  expect(addressOf(key)).toBe(member);
+  expect(signerAddress(key)).toBe(member);
   const speak = (route: string, body: object, nonce: number) =>
     call(route, signCall(key, cluster.cluster, { route, body, nonce }));
   speak(registration, { capabilities }, 1);
@@ -195,7 +195,7 @@ test("workers can be filtered by capability, and registering again keeps their h
   register(bob, { gpuModel: "H100", vramMb: 48_000 });
   const found = (query: object) =>
     (get("/api/v1/workers", query) as { address: string }[]).map(({ address }) => address);
-  expect(found({}).toSorted()).toEqual([annsAddress, bobsAddress, addressOf(carl)].toSorted());
+  expect(found({}).toSorted()).toEqual([annsAddress, bobsAddress, signerAddress(carl)].toSorted());
   expect(found({ gpuModel: "H100", minVramMb: "50000" })).toEqual([annsAddress]);
   expect(found({ verifiedOnly: "true", minReputation: "600" })).toEqual([bobsAddress]);
   expect(found({ skip: "1", limit: "1" })).toHaveLength(1);

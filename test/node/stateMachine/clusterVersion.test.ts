@@ -23,7 +23,7 @@ function proposed(leader: StateMachine, request: Uint8Array, index: number) {
 
 const kindsIn = (payload: Uint8Array) => decodeOpenWrites(payload)?.map(({ kind }) => kind);
 
-test("entries name their author from the one on that raised the version", () => {
+test("entries name their author once the cluster version is raised", () => {
   const [leader, follower] = [newer(), older()];
   const byAda = encodeIncrement(1, null, "ada");
   const before = proposed(leader, byAda, 1);
@@ -41,7 +41,7 @@ test("entries name their author from the one on that raised the version", () => 
   );
 });
 
-test("it never goes down again, and a snapshot of it is for who knows it", () => {
+test("the cluster version never decreases, and an older release refuses a snapshot of a newer version", () => {
   const leader = newer();
   for (const [at, version] of [2, 1].entries()) {
     leader.apply(proposed(leader, encodeRaiseVersion(version), at + 1));

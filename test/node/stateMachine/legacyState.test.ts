@@ -46,7 +46,7 @@ function upgraded(): readonly [StateMachine, StateMachine] {
   return [whole, restored];
 }
 
-test("members come to one state, whether they read the log or a snapshot", () => {
+test("members reach the same state from a legacy log and from a legacy snapshot", () => {
   const [whole, restored] = upgraded();
   expect(counted(whole)).toBe(7 + 2 ** 31 - 1);
   expect(finish(restored.hash())).toBe(finish(whole.hash()));
@@ -55,7 +55,7 @@ test("members come to one state, whether they read the log or a snapshot", () =>
   expect([whole, restored].map((machine) => machine.isComparable())).toEqual([false, false]);
 });
 
-test("the cluster goes on with its counter and its idempotency keys", () => {
+test("an upgraded cluster keeps its counter and its idempotency keys", () => {
   const [leader, follower] = upgraded();
   const asked = (by: number, key: string | null, index: number) => {
     const place = { index, term: term(2), timeMs: 8 };
@@ -72,7 +72,7 @@ test("the cluster goes on with its counter and its idempotency keys", () => {
   expect(leader.isComparable()).toBe(true);
 });
 
-test("what is not committed yet counts too, for whoever has lost most disks", () => {
+test("uncommitted legacy entries can be read, for recovery after most disks are lost", () => {
   const machine = createStateMachine(storeOptions);
   const seen = machine.readWithEntries(log, ({ data }) => versionAt(data, counterKey, 9)?.value);
   expect(seen).toBe(String(7 + 2 ** 31 - 1));

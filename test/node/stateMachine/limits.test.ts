@@ -43,7 +43,7 @@ test("a transaction that reads one large key over and over is refused", async ()
   expect(await ask("etcdserverpb.KV/Range", { key: base64("other") })).not.toHaveProperty("kvs");
 });
 
-test("a request has 1.5 MiB at most", async () => {
+test("a request is limited to 1.5 MiB", async () => {
   const { ask } = client();
   const of = (bytes: number) => ({ key: base64("k"), value: base64("x".repeat(bytes)) });
   await ask("etcdserverpb.KV/Put", of(1.5 * mebibyte - 100));
@@ -52,7 +52,7 @@ test("a request has 1.5 MiB at most", async () => {
   );
 });
 
-test("in a full store old revisions go first; then keys can be deleted, and nothing be written", async () => {
+test("a full store compacts old revisions first, then accepts deletions but no puts", async () => {
   const { ask } = client({ store: loneStore({ quotaBytes: mebibyte }) });
   const put = (at: number) =>
     ask("etcdserverpb.KV/Put", { key: base64(`k${at}`), value: base64("x".repeat(20_000)) });
@@ -87,7 +87,7 @@ test("the largest entry fits into a frame between members", () => {
   expect(defaultLimits.frameBytesMax).toBeGreaterThan(entryBytesMax + 65_536);
 });
 
-test("a lease with very many keys goes in lots, and all of its keys with it", async () => {
+test("a lease with very many keys is revoked in batches, together with all of its keys", async () => {
   const { ask } = client();
   await ask("etcdserverpb.Lease/LeaseGrant", { ID: "7", TTL: "100" });
   const name = (at: number) => base64(`${at}${"k".repeat(10_000)}`);

@@ -33,7 +33,7 @@ function proposed(
 
 const raise = (by: number, key: string | null = null) => encodeIncrement(by, key);
 
-test("a leader goes on from what is not committed yet, and shows nobody before it is", () => {
+test("a leader builds on uncommitted writes, but readers see them only after the commit", () => {
   const [leader, follower] = [machine(), machine()];
   const entries = [1, 2, 3].map((by) => proposed(leader, raise(by), by));
   expect(count(leader)).toBe(0);
@@ -49,7 +49,7 @@ test("a leader goes on from what is not committed yet, and shows nobody before i
   expect(finish(follower.capture())).toEqual(finish(leader.capture()));
 });
 
-test("what another leader commits in its place is what counts, and the rest is taken back", () => {
+test("uncommitted writes are undone when another leader's entries are committed instead", () => {
   const [former, next] = [machine(), machine()];
   const shared = proposed(former, raise(1), 1);
   const lost = proposed(former, raise(10), 2);
@@ -65,7 +65,7 @@ test("what another leader commits in its place is what counts, and the rest is t
   expect(former.apply(proposed(former, raise(1), 4, 3))).toMatchObject({ result: "103" });
 });
 
-test("a former leader's entry that is committed after all has its answer", () => {
+test("a former leader's entry that is committed after all returns its outcome", () => {
   const [former, next] = [machine(), machine()];
   const entry = proposed(former, raise(1), 1);
   next.apply(entry);
@@ -75,7 +75,7 @@ test("a former leader's entry that is committed after all has its answer", () =>
   expect(count(former)).toBe(6);
 });
 
-test("under one key a command happens once, however much others write meanwhile", () => {
+test("a command is executed once per idempotency key, however much others write meanwhile", () => {
   const leader = machine();
   const asked = (request: Uint8Array, index: number) =>
     leader.apply(proposed(leader, request, index));
@@ -89,7 +89,7 @@ test("under one key a command happens once, however much others write meanwhile"
   expect(asked(raise(5, "a"), 2 ** 40)).toEqual(first);
 });
 
-test("of the keys the newest count, and those that were forgotten leave nothing behind", () => {
+test("the newest idempotency keys are remembered, and forgotten ones leave no records", () => {
   const keysMax = 1_500;
   const leader = createStateMachine({ ...storeOptions, keysMax });
   let index = 0;
@@ -105,7 +105,7 @@ test("of the keys the newest count, and those that were forgotten leave nothing 
   expect(leader.store().system.newest.size).toBe(2 * keysMax);
 });
 
-test("an answer under a key is repeated only to who may ask for it", () => {
+test("a remembered response is repeated only to a caller who may make the request", () => {
   const leader = createStateMachine({ ...storeOptions, rootPassword: "its hash" });
   const asked = (caller: string | null, index: number) =>
     leader.apply(proposed(leader, encodeIncrement(5, "a", caller), index));
@@ -119,7 +119,7 @@ test("an answer under a key is repeated only to who may ask for it", () => {
   expect(count(leader)).toBe(5);
 });
 
-test("two callers have a key each, and what was written before that counts for both", () => {
+test("idempotency keys are per caller, and keys from before that apply to all callers", () => {
   const leader = machine();
   const asked = (caller: string | null, key: string, index: number) =>
     leader.apply(proposed(leader, encodeIncrement(5, key, caller), index));
@@ -134,7 +134,7 @@ test("two callers have a key each, and what was written before that counts for b
   expect(count(leader)).toBe(20);
 });
 
-test("a repeated command is not carried out again to see who may know its answer", () => {
+test("the permission check of a repeated command runs its handler with isRepeated", () => {
   const ran: boolean[] = [];
   const asked: Handler = (_transaction, _command, isRepeated) => {
     ran.push(isRepeated);
@@ -151,7 +151,7 @@ test("a repeated command is not carried out again to see who may know its answer
   expect(ran).toEqual([false, true]);
 });
 
-test("whatever a handler throws is told, cut where it is long, and ends nothing", () => {
+test("an error thrown by a handler is reported, truncated if long, and does not end the node", () => {
   const trap = (): never => {
     throw new Proxy({}, { get: trap, getPrototypeOf: trap });
   };
@@ -191,7 +191,7 @@ test("refusals change nothing, and are repeated under their key", () => {
   expect(leader.committed().data).toBe(1);
 });
 
-test("a member that goes on from a snapshot is equal to the others, also beside a leader's haste", () => {
+test("a member restored from a snapshot equals the others, even if the leader has uncommitted writes", () => {
   const leader = machine();
   for (let index = 1; index <= 9; index += 1) {
     leader.apply(proposed(leader, raise(index, index % 2 === 0 ? `key ${index}` : null), index));
@@ -208,7 +208,7 @@ test("a member that goes on from a snapshot is equal to the others, also beside 
   expect(count(restored)).toBe(1_045);
 });
 
-test("what is not committed can be looked at, and is gone again afterwards", () => {
+test("uncommitted entries can be read, and are undone afterwards", () => {
   const [leader, follower] = [machine(), machine()];
   const entries = [1, 2].map((by) => proposed(leader, raise(by), by));
   const seen = follower.readWithEntries(
@@ -222,7 +222,7 @@ test("what is not committed can be looked at, and is gone again afterwards", () 
   expect([count(follower), follower.store().data.revision]).toEqual([0, 1]);
 });
 
-test("what is not committed is gone again also after a look at it that failed", () => {
+test("uncommitted entries are undone even if reading them throws", () => {
   const [leader, follower] = [machine(), machine()];
   const entries = [1, 2, 3].map((by) => proposed(leader, raise(by), by));
   for (const each of [leader, follower]) each.apply(entries[0] as CommandEntry);

@@ -37,7 +37,7 @@ const damage = fc.record<Damage>({
 
 const harms = fc.array(damage, { maxLength: 2 });
 
-test("a crash at any byte, or any flipped bit, leaves what was durable at some time", async () => {
+test("a crash at any byte, or any flipped bit, leaves a state that was once durable", async () => {
   await fc.assert(
     fc.asyncProperty(script, fc.boolean(), harms, async (calls, isClosed, harm) => {
       const directory = temporaryFolder();

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { hash, noHash } from "../../../node/src/consensus/state/ids.ts";
 import { sha256Chain } from "../../../node/src/storage/digest.ts";
 
-test("the chain's hash of nothing after nothing is SHA-256 of 32 zero bytes", () => {
+test("the chain hash of no bytes after the zero hash is SHA-256 of 32 zero bytes", () => {
   expect(sha256Chain(noHash, new Uint8Array())).toBe(
     "66687aadf862bd776c8fc18b8e9f8e20089714856ee233b3902a591d0d5f2925",
   );

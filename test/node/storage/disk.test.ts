@@ -7,7 +7,7 @@ import { temporaryFolder } from "../../support/folders.ts";
 const text = (words: string): Uint8Array => new TextEncoder().encode(words);
 
 test.for(["fsync", "none"] as const)(
-  "a file is kept, or emptied, as asked (%s)",
+  "opening a file keeps or empties it, as requested (%s)",
   async (lasting) => {
     const path = join(temporaryFolder(), "file");
     const disk = realDisk(lasting);
@@ -40,13 +40,13 @@ test("a file is created, renamed over another, and removed", async () => {
   expect(existsSync(to)).toBe(false);
 });
 
-test("what the system refuses is rejected with its error", async () => {
+test("a failed system call rejects with its error", async () => {
   const disk = realDisk("fsync");
   const path = join(temporaryFolder(), "missing", "file");
   await expect(disk.open(path, "keep")).rejects.toMatchObject({ code: "ENOENT", path });
 });
 
-test("what is written is for nobody else on the machine", async () => {
+test("files and directories are private to their owner", async () => {
   const directory = join(temporaryFolder(), "new");
   const disk = realDisk("none");
   await disk.makeDirectory(directory);
@@ -55,7 +55,7 @@ test("what is written is for nobody else on the machine", async () => {
   expect(modes).toEqual([0o700, 0o600]);
 });
 
-test("a directory is made with all that is missing above it", async () => {
+test("a directory is created with all missing parents", async () => {
   const path = join(temporaryFolder(), "some", "where", "else");
   for (const lasting of ["fsync", "none"] as const) await realDisk(lasting).makeDirectory(path);
   expect(existsSync(path)).toBe(true);

@@ -40,7 +40,7 @@ test.for([
   },
 );
 
-test("files that are none of the journal's are left alone", async () => {
+test("files that do not belong to the journal are left alone", async () => {
   const entries = firstEntries(3);
   const directory = await written(entries);
   const strange = ["notes.txt", "1.segment", "00000001.segment.damaged", "000000002.segment"];

@@ -47,14 +47,14 @@ test("a segment's header has the bytes that the format describes", () => {
   expect(readSegmentHeader(bytes, "here")).toEqual(header);
 });
 
-test("every flipped bit of a segment's header shows", () => {
+test("every flipped bit in a segment's header is detected", () => {
   const bytes = encodeSegmentHeader({ sequence: 7, previousEnd: 1234, marker });
   for (let bit = 0; bit < bytes.length * 8; bit += 1) {
     expect(readSegmentHeader(flipped(bytes, bit), "here")).toBeNull();
   }
 });
 
-test("every flipped bit of a frame shows", () => {
+test("every flipped bit in a frame is detected", () => {
   const frame = frameOf([{ after: 0, entries: firstEntries(2) }]);
   expect(checkFrame(frame, 0, marker)).toEqual({ kind: "frame", end: frame.length });
   for (let bit = 0; bit < frame.length * 8; bit += 1) {
@@ -62,21 +62,21 @@ test("every flipped bit of a frame shows", () => {
   }
 });
 
-test("a frame that is cut short anywhere is none", () => {
+test("a frame that is truncated anywhere is invalid", () => {
   const frame = frameOf([{ after: 0, entries: firstEntries(2) }]);
   for (let length = 1; length < frame.length; length += 1) {
     expect(checkFrame(frame.subarray(0, length), 0, marker).kind).toBe("fault");
   }
 });
 
-test("a frame of another segment, in a payload for one, is no frame here", () => {
+test("a frame of another segment inside a payload is not taken for a frame", () => {
   const foreign = frameOf([{ after: 0, entries: firstEntries(2) }]);
   const around = Buffer.concat([Buffer.alloc(9, 1), foreign, Buffer.alloc(9, 1)]);
   expect(findNextFrame(around, 0, marker)).not.toBeNull();
   expect(findNextFrame(around, 0, marker + 1)).toBeNull();
 });
 
-test("bytes that are no runs of entries are refused, never misread", () => {
+test("bytes that are not runs of entries are refused, never misread", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       const frame = Buffer.concat([Buffer.alloc(frameHeaderBytes), bytes]);
@@ -88,7 +88,7 @@ test("bytes that are no runs of entries are refused, never misread", () => {
   );
 });
 
-test("groups hold the same runs, and no more bytes than they may", () => {
+test("splitting into frames keeps the runs, and stays within the size limit", () => {
   const run = fc.record({
     after: fc.nat(9),
     count: fc.nat(12),

@@ -70,7 +70,7 @@ function fill(directory: string, ballast: string): void {
 const rooms = canMount() ? [mounted, injected] : [injected];
 
 test.for(rooms)(
-  "with $name, writes wait and say why, and go on once there is room",
+  "with $name, writes wait and report why, and continue once there is space",
   async (room) => {
     const { directory, disk, fill: fillUp, free } = room.make();
     const options = { durability: "fsync", segmentBytesMax: 100_000 } as const;
@@ -107,27 +107,30 @@ test.for([
   { arriving: "half a frame", arrivingBytes: 100 },
   // Everything arrives, but the sync fails: nobody knows whether it lasts.
   { arriving: "all of it", arrivingBytes: 10_000 },
-])("after a failed sync with $arriving written, it all goes to a new segment", async (given) => {
-  const disk = faultyDisk(realDisk("none"));
-  const directory = temporaryFolder();
-  const { journal, lines } = await openNoting(directory, { disk, segmentBytesMax: 10_000 });
-  const entries = firstEntries(6);
-  await journal.write([appending(entries.slice(0, 2))]);
-  const behind = disk.writes.at(-1)?.position ?? expect.fail();
-  const strikes: Fault["strikes"] = (path, position) =>
-    path.endsWith("segment") && position > behind;
-  disk.fail({ code: "EIO", arrivingBytes: given.arrivingBytes, strikes });
-  await journal.write([appending(entries.slice(2, 4))]);
-  disk.heal();
-  await journal.write([appending(entries.slice(4))]);
-  await journal.close();
+])(
+  "after a failed sync with $arriving written, the whole frame goes to a new segment",
+  async (given) => {
+    const disk = faultyDisk(realDisk("none"));
+    const directory = temporaryFolder();
+    const { journal, lines } = await openNoting(directory, { disk, segmentBytesMax: 10_000 });
+    const entries = firstEntries(6);
+    await journal.write([appending(entries.slice(0, 2))]);
+    const behind = disk.writes.at(-1)?.position ?? expect.fail();
+    const strikes: Fault["strikes"] = (path, position) =>
+      path.endsWith("segment") && position > behind;
+    disk.fail({ code: "EIO", arrivingBytes: given.arrivingBytes, strikes });
+    await journal.write([appending(entries.slice(2, 4))]);
+    disk.heal();
+    await journal.write([appending(entries.slice(4))]);
+    await journal.close();
 
-  expect(lines.map(({ level }) => level).sort()).toEqual(["error", "info", "warn"]);
-  expect(segmentsIn(directory)).toEqual(["00000001.segment", "00000002.segment"]);
-  const again = await openNoting(directory);
-  expect(again.journal.recovered.entries).toEqual(entries);
-  expect(again.lines).toEqual([]);
-});
+    expect(lines.map(({ level }) => level).sort()).toEqual(["error", "info", "warn"]);
+    expect(segmentsIn(directory)).toEqual(["00000001.segment", "00000002.segment"]);
+    const again = await openNoting(directory);
+    expect(again.journal.recovered.entries).toEqual(entries);
+    expect(again.lines).toEqual([]);
+  },
+);
 
 test("a segment whose very first write fails leaves no gap in the numbers", async () => {
   const disk = faultyDisk(realDisk("none"));
@@ -148,7 +151,7 @@ test("a segment whose very first write fails leaves no gap in the numbers", asyn
   expect(again.lines).toEqual([]);
 });
 
-test("while a snapshot finds no room, the one before stays", async () => {
+test("the previous snapshot stays while a new one does not fit on the disk", async () => {
   const disk = faultyDisk(realDisk("none"));
   const directory = temporaryFolder();
   const { journal } = await openNoting(directory, { disk });
@@ -174,7 +177,7 @@ test("while a snapshot finds no room, the one before stays", async () => {
   });
 });
 
-test("a journal whose disk refuses can be closed, and its directory opened again", async () => {
+test("a journal whose disk refuses writes can be closed, and its directory opened again", async () => {
   const { directory, disk, fill: fillUp, free } = injected.make();
   if (disk === undefined) expect.fail();
   const { journal } = await openNoting(directory, { disk });

@@ -63,14 +63,14 @@ function logContract(make: () => JournalMaker): void {
     expect(recovered.promised).toEqual(promised(9));
   });
 
-  test("entries replace what lay behind the index they follow", async () => {
+  test("new entries replace all entries after the index that they follow", async () => {
     const old = firstEntries(30, "old");
     const replacing = entriesAfter(at(old, 10), 5, "new");
     const recovered = await afterRestart(make, [appending(old)], [appending(replacing)]);
     expect(recovered.entries).toEqual([...old.slice(0, 10), ...replacing]);
   });
 
-  test("no entries after an index cut the log there", async () => {
+  test("a write without entries truncates the log at its index", async () => {
     const entries = firstEntries(30);
     const cut: Write = { kind: "entries", after: 4, entries: [] };
     const recovered = await afterRestart(make, [appending(entries)], [cut]);
@@ -79,7 +79,7 @@ function logContract(make: () => JournalMaker): void {
 }
 
 function snapshotContract(make: () => JournalMaker): void {
-  test("a snapshot stands for the entries up to it", async () => {
+  test("a snapshot replaces the entries up to its index", async () => {
     const entries = firstEntries(60);
     const snapshot = snapshotAt(at(entries, 40));
     const recovered = await afterRestart(
@@ -103,7 +103,7 @@ function snapshotContract(make: () => JournalMaker): void {
     expect(recovered).toEqual({ promised: null, snapshot, entries: [] });
   });
 
-  test("an installed snapshot replaces the whole log, behind it as well", async () => {
+  test("an installed snapshot replaces the whole log, including later entries", async () => {
     const old = firstEntries(30, "old");
     const others = firstEntries(12, "other");
     const snapshot = snapshotAt(at(others, 10));
@@ -117,7 +117,7 @@ function snapshotContract(make: () => JournalMaker): void {
   });
 
   test.for(["snapshot", "install"] as const)(
-    "a %s with another log's tree is a broken program's, and refused",
+    "a %s with another log's tree is refused as a broken invariant",
     async (kind) => {
       const journal = await make().open();
       const entries = firstEntries(10);
@@ -130,7 +130,7 @@ function snapshotContract(make: () => JournalMaker): void {
     },
   );
 
-  test("an installed snapshot of the same log drops the entries behind it, too", async () => {
+  test("an installed snapshot of the same log also drops the entries after it", async () => {
     const entries = firstEntries(30);
     const snapshot = snapshotAt(at(entries, 10));
     const recovered = await afterRestart(
@@ -177,7 +177,7 @@ function orderContract(make: () => JournalMaker): void {
     });
   });
 
-  test("calls that overlap are carried out in their order", async () => {
+  test("overlapping calls are applied in order", async () => {
     const maker = make();
     const journal = await maker.open();
     const entries = firstEntries(200);
@@ -194,7 +194,7 @@ function orderContract(make: () => JournalMaker): void {
     await again.close();
   });
 
-  test("closing waits for what was asked before", async () => {
+  test("closing waits for earlier writes", async () => {
     const maker = make();
     const journal = await maker.open();
     const writing = journal.write([appending(firstEntries(3))]);
@@ -205,7 +205,7 @@ function orderContract(make: () => JournalMaker): void {
     await again.close();
   });
 
-  test("a closed journal takes no writes", async () => {
+  test("a closed journal refuses writes", async () => {
     const journal = await make().open();
     await journal.close();
     await expect(journal.write([])).rejects.toThrow(/closed/);
@@ -213,7 +213,7 @@ function orderContract(make: () => JournalMaker): void {
 }
 
 function restartContract(make: () => JournalMaker): void {
-  test("what was resolved survives a crash", async () => {
+  test("completed writes survive a crash", async () => {
     const maker = make();
     const entries = firstEntries(40);
     const snapshot = snapshotAt(at(entries, 20));
@@ -232,7 +232,7 @@ function restartContract(make: () => JournalMaker): void {
     await again.close();
   });
 
-  test("a log that was read back goes on", async () => {
+  test("a recovered log can be appended to", async () => {
     const maker = make();
     const entries = firstEntries(50);
     for (let from = 0; from < 50; from += 10) {

@@ -26,14 +26,14 @@ function onDisk(durability: "fsync" | "none"): JournalMaker {
   };
 }
 
-test("calls of one turn share one write", async () => {
+test("calls in one turn of the event loop share one write", async () => {
   const { journal, disk } = await counting();
   const calls = firstEntries(20).map((entry) => journal.write([appending([entry])]));
   await Promise.all(calls);
   expect(framesOn(disk)).toHaveLength(1);
 });
 
-test("how long each write took is measured, once it is durable", async () => {
+test("the duration of each write is measured once it is durable", async () => {
   const measured: string[] = [];
   const observe = (name: string) => measured.push(name);
   const { journal } = await openNoting(temporaryFolder(), { observe, durability: "fsync" });

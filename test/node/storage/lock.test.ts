@@ -31,7 +31,7 @@ async function holderOf(directory: string): Promise<ChildProcess> {
   return holder;
 }
 
-test("a second process is refused and told who holds the directory; kill -9 frees it", async () => {
+test("a second process is refused with the holder's name, and kill -9 frees the directory", async () => {
   const directory = temporaryFolder();
   const holder = await holderOf(directory);
   await expect(openNoting(directory)).rejects.toMatchObject({

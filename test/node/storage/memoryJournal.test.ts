@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { memoryDisk } from "../../support/memoryJournal.ts";
 import { appending, firstEntries, promised } from "./sample.ts";
 
-test("what is not synced is lost in a crash, and its call never settles", async () => {
+test("unsynced writes are lost in a crash, and their calls never settle", async () => {
   const disk = memoryDisk("when-told");
   const journal = disk.open();
   const [first, second, third] = firstEntries(3).map((entry) => [appending([entry])]);
@@ -22,7 +22,7 @@ test("what is not synced is lost in a crash, and its call never settles", async 
   expect(disk.open().recovered.entries).toEqual(firstEntries(1));
 });
 
-test("a crash may leave the first of the writes that nobody was told of", () => {
+test("a crash may keep the first of the unacknowledged writes", () => {
   const disk = memoryDisk("when-told");
   const entries = firstEntries(2);
   void disk
@@ -51,7 +51,7 @@ test("a copy keeps what was durable when it was made", async () => {
   expect(disk.open().recovered.entries).toEqual(entries);
 });
 
-test("a journal that a crash ended writes nothing more", () => {
+test("a crashed journal writes nothing more", () => {
   const disk = memoryDisk();
   const dead = disk.open();
   disk.open();

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { temporaryFolder } from "../../support/folders.ts";
 import { damagedIn, flipBit, openNoting, promised } from "./sample.ts";
 
-test("a damaged promise slot leaves the promise before it; two leave none", async () => {
+test("one damaged slot leaves the previous promise, and two leave none", async () => {
   const directory = temporaryFolder();
   const { journal } = await openNoting(directory);
   for (const value of [1, 2, 3]) {

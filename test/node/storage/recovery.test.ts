@@ -17,7 +17,7 @@ import {
   written,
 } from "./sample.ts";
 
-test("a torn tail is cut with a log line, and the log goes on from there", async () => {
+test("a torn tail is truncated and logged, and the log continues from there", async () => {
   const entries = firstEntries(11);
   const directory = await written(entries);
   const last = join(directory, segmentsIn(directory).at(-1) ?? "none");
@@ -38,7 +38,7 @@ test("a torn tail is cut with a log line, and the log goes on from there", async
   expect(whole.lines).toEqual([]);
 });
 
-test("a segment of which only a torn write is left is removed", async () => {
+test("a segment that holds only a torn write is removed", async () => {
   const entries = firstEntries(4);
   const directory = await written(entries);
   truncateSync(join(directory, "00000002.segment"), 32 + 20);
@@ -50,7 +50,7 @@ test("a segment of which only a torn write is left is removed", async () => {
   expect((await openNoting(directory)).lines).toEqual([]);
 });
 
-test("a torn tail in front of room set aside is cut, too", async () => {
+test("a torn tail before preallocated space is also truncated", async () => {
   const entries = firstEntries(3);
   const directory = await written(entries);
   const [only = "none"] = segmentsIn(directory);
@@ -96,7 +96,7 @@ test("a flipped bit in the middle loses the log from there, and the rest is kept
   expect(again.lines).toEqual([]);
 });
 
-test("a damaged frame with whole ones behind it in the last segment is no torn tail", async () => {
+test("a damaged frame followed by intact ones in the last segment is not a torn tail", async () => {
   const entries = firstEntries(3);
   const directory = await written(entries);
   const path = join(directory, segmentsIn(directory)[0] ?? "none");
@@ -108,7 +108,7 @@ test("a damaged frame with whole ones behind it in the last segment is no torn t
   expect(damagedIn(directory)).toHaveLength(1);
 });
 
-test("a missing segment loses what lies behind it", async () => {
+test("a missing segment loses all later entries", async () => {
   const entries = firstEntries(20);
   const directory = await written(entries);
   const names = segmentsIn(directory);
@@ -168,7 +168,7 @@ test.for(forgeries)("a frame is damaged in spite of its CRC when $reason", async
   expect(counted).toEqual(["journal_damaged_total"]);
 });
 
-test("where the log was cut at damage, an older branch behind the snapshot is not revived", async () => {
+test("truncating the log at damage does not revive an older branch after the snapshot", async () => {
   const old = firstEntries(12, "old");
   const fork = old[4] ?? expect.fail();
   const replacing = entriesAfter(fork, 4, "new");
@@ -233,7 +233,7 @@ test.each([
   },
 );
 
-test("a stray copy of an old frame behind damage does not hide the loss of later entries", async () => {
+test("a stray copy of an old frame after damage does not hide the loss of later entries", async () => {
   const entries = firstEntries(3);
   const directory = await written(entries);
   const { journal } = await openNoting(directory);

@@ -48,7 +48,7 @@ test("only the newest snapshot waits for room", async () => {
   expect(lines.map(({ level }) => level)).toEqual(["error", "info"]);
 });
 
-test("a snapshot from the leader does not wait behind an own one that does not fit", async () => {
+test("a snapshot from the leader does not wait behind a local one that does not fit", async () => {
   const { journal, reopen } = await nearlyFull();
   await journal.write([{ kind: "install", snapshot: snapshotOf(30, 100) }]);
   expect(journal.health()).toEqual({ ok: true });

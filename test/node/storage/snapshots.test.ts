@@ -45,7 +45,7 @@ test("a damaged snapshot means a lost log, and the promise stays", async () => {
   expect((await openNoting(directory)).journal.recovered.entries).toEqual(entries);
 });
 
-test("what a snapshot makes superfluous is deleted, whole segments at a time", async () => {
+test("segments that a snapshot has replaced are deleted whole", async () => {
   const entries = firstEntries(30);
   const directory = await written(entries);
   const names = segmentsIn(directory);
@@ -73,7 +73,7 @@ test("a snapshot keeps the beginnings that its log has superseded", async () => 
   expect((await openNoting(directory)).journal.recovered.snapshot).toEqual(snapshot);
 });
 
-test("a state of many pieces comes back byte by byte", async () => {
+test("a state written in many pieces is read back unchanged", async () => {
   const directory = temporaryFolder();
   const { journal } = await openNoting(directory);
   const at = firstEntries(3)[2] ?? expect.fail();

@@ -21,7 +21,7 @@ async function lookUp(directory: string, tokenIds: readonly bigint[], contract =
   return { asked, names };
 }
 
-test("after a restart the chain is asked only for new names", async () => {
+test("only new names are fetched from the chain after a restart", async () => {
   const directory = temporaryFolder();
   await lookUp(directory, [1n, 2n]);
   expect(await lookUp(directory, [1n, 2n, 3n])).toEqual({

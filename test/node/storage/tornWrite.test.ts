@@ -14,16 +14,19 @@ const offsets = [...frame.keys()].map((offset) => at + offset);
 const segmentWith = (zeroCount: number) =>
   Buffer.concat([Buffer.alloc(at, 1), frame, Buffer.alloc(zeroCount)]);
 
-test.for([0, 500])("no flipped bit passes for a torn write, with %i zeros behind", (zeroCount) => {
-  const missed = offsets.flatMap((offset) =>
-    [0, 1, 2, 3, 4, 5, 6, 7].flatMap((bit) => {
-      const bytes = segmentWith(zeroCount);
-      bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << bit), offset);
-      return mayBeTorn(bytes, at, marker) ? [{ offset, bit }] : [];
-    }),
-  );
-  expect(missed).toEqual([]);
-});
+test.for([0, 500])(
+  "no flipped bit is mistaken for a torn write, with %i zeros after it",
+  (zeroCount) => {
+    const missed = offsets.flatMap((offset) =>
+      [0, 1, 2, 3, 4, 5, 6, 7].flatMap((bit) => {
+        const bytes = segmentWith(zeroCount);
+        bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << bit), offset);
+        return mayBeTorn(bytes, at, marker) ? [{ offset, bit }] : [];
+      }),
+    );
+    expect(missed).toEqual([]);
+  },
+);
 
 test("a write that stops at any byte is torn", () => {
   const isTorn = (offset: number) =>

@@ -13,7 +13,7 @@ const steps = fc.array(
   { minLength: 1, maxLength: 12 },
 );
 
-test("changes are what an array holds that is pushed to, popped and shifted, over many blocks", () => {
+test("the change list behaves like an array under push, pop and shift, over many blocks", () => {
   fc.assert(
     fc.property(steps, (taken) => {
       const changes = noChanges<number>();

@@ -41,7 +41,7 @@ const held = (space: Keyspace, revision: number): Plain => {
   return found;
 };
 
-test("every revision that is not compacted reads as it was, whatever came after or was taken back", () => {
+test("every uncompacted revision reads as it was, after later writes and undos", () => {
   fc.assert(
     fc.property(fc.array(operation, { maxLength: 40 }), (operations) => {
       const space = emptyKeyspace();
@@ -90,7 +90,7 @@ test("every revision that is not compacted reads as it was, whatever came after 
   );
 });
 
-test("versions count as etcd's do, and begin anew after a deletion", () => {
+test("versions count as in etcd, and restart after a deletion", () => {
   const space = emptyKeyspace();
   const write = (revision: number) =>
     put(space, { key: toBytes("a"), value: noBytes, lease: noBytes, salt: noBytes }, revision);
@@ -102,7 +102,7 @@ test("versions count as etcd's do, and begin anew after a deletion", () => {
   expect([...changesAfter(space, 3)].map(({ modRevision }) => modRevision)).toEqual([4, 5]);
 });
 
-test("keys in order or not, ten thousand of them stand in order", () => {
+test("ten thousand keys are sorted, whatever their insertion order", () => {
   const space = emptyKeyspace();
   const names = Array.from({ length: 10_000 }, (_, at) => String((at * 7_919) % 10_007));
   for (const [at, name] of names.entries()) {
@@ -112,7 +112,7 @@ test("keys in order or not, ten thousand of them stand in order", () => {
   expect(held(space, space.revision).map(([name]) => name)).toEqual([...new Set(names)].sort());
 });
 
-test("a prefix ends where no key can begin with it any more", () => {
+test("a prefix interval ends at the first key without that prefix", () => {
   expect(prefixInterval(toBytes("ab"))).toEqual({ from: "ab", to: "ac" });
   expect(prefixInterval(toBytes("a\xff"))).toEqual({ from: "a\xff", to: "b" });
   expect(prefixInterval(toBytes("\xff\xff"))).toEqual({ from: "\xff\xff", to: null });

@@ -25,21 +25,21 @@ function stepsIn(steps: Steps<unknown>): number {
   return count;
 }
 
-test("of large records a step writes and reads few", () => {
+test("each step encodes or decodes only a few large records", () => {
   const store = emptyStore();
   for (let at = 0; at < 5; at += 1) put(store, `k${at}`, "x".repeat(1_048_576));
   expect(stepsIn(encodeStore(store, currentMoment(store)))).toBe(9);
   expect(stepsIn(decodeStore(finish(encodeStore(store, currentMoment(store)))))).toBe(5);
 });
 
-test("keys that held nothing then are passed a few at a time", () => {
+test("keys that had no value at the revision are skipped a few at a time", () => {
   const store = emptyStore();
   const before = currentMoment(store).data;
   for (let at = 0; at < 1_000; at += 1) put(store, `k${at}`, "x");
   expect([...recordsAt(store.data, before)]).toEqual([null, null, null, null]);
 });
 
-test("one large value among many small ones makes no more room than they need", () => {
+test("one large value among many small ones does not inflate the buffer", () => {
   const store = emptyStore();
   put(store, "!", "x".repeat(5_000_000));
   for (let at = 0; at < 5_000; at += 1) put(store, `k${at}`, "x");
@@ -47,7 +47,7 @@ test("one large value among many small ones makes no more room than they need", 
   expect(state.buffer.byteLength).toBeLessThan(1.5 * state.length);
 });
 
-test("what is written meanwhile is in neither the snapshot nor its hash", () => {
+test("concurrent writes are in neither the snapshot nor its hash", () => {
   const [store, hashes] = [emptyStore(), hasher()];
   const write = (from: number, count: number, value: string) => {
     for (let at = from; at < from + count; at += 1) {

@@ -36,7 +36,7 @@ const stateHash = state.hash();
 const proofOf = (key: string): StateProof => state.prove(key)?.proof ?? expect.fail();
 const hashOf = (proof: StateProof) => stateHashFromProof(proof, sha256Bytes);
 
-test("what each key holds is shown by the state's hash, and that others hold nothing", () => {
+test("the state hash proves each key's value, and the absence of other keys", () => {
   for (let at = 0; at < 60; at += 1) {
     const proof = proofOf(`key ${at}`);
     expect(proof.held?.value ?? null).toBe(at < 50 ? `value ${at}` : null);
@@ -44,7 +44,7 @@ test("what each key holds is shown by the state's hash, and that others hold not
   }
 });
 
-test("leaves are made as the layout says", () => {
+test("leaves follow the documented layout", () => {
   const beside = Array.from({ length: 99 }, (_, at) => proofOf(`none ${at}`).neighbour);
   const leaves = Array.from({ length: 50 }, (_, at) => leafOf(`key ${at}`));
   for (const neighbour of beside) {
@@ -54,12 +54,12 @@ test("leaves are made as the layout says", () => {
   expect(beside.some((neighbour) => neighbour !== null)).toBe(true);
 });
 
-test("of the cluster's own keys nothing is shown", () => {
+test("a proof reveals nothing about the cluster's own keys", () => {
   expect(proofOf("secret").held).toBeNull();
   expect(hashOf(proofOf("secret"))).toBe(stateHash);
 });
 
-test("in an empty state every key holds nothing", () => {
+test("every key is proven absent in an empty state", () => {
   const hasher = createStateHasher(sha256Bytes);
   expect(hasher.hashedAt()).toBeNull();
   const hash = finish(hasher.hash(currentMoment(emptyStore())));
@@ -68,7 +68,7 @@ test("in an empty state every key holds nothing", () => {
   expect(hashOf(proof)).toBe(hash);
 });
 
-test("a proof is of the last hash until the next one is being made", () => {
+test("a proof refers to the last hash until the next one is being computed", () => {
   const changing = filled(300);
   expect(changing.prove("key 1")).toBeNull();
   const before = changing.hash();
@@ -110,7 +110,7 @@ test.each<readonly [forgery: string, proof: StateProof]>([
   ["a path that goes on", { ...present, siblings: [...present.siblings, "\0".repeat(32)] }],
   ["an absent key's path that is cut", { ...absent, siblings: absent.siblings.slice(0, -1) }],
   ["a neighbour's leaf in place of nothing", { ...absent, neighbour: leafOf("key 8") }],
-])("it shows no %s", (_forgery, proof) => {
+])("a proof shows no %s", (_forgery, proof) => {
   expect(hashOf(proof)).not.toBe(stateHash);
 });
 

@@ -66,7 +66,7 @@ const batches = fc.array(
 const holding = (changes: readonly LeafChange[][]) =>
   new Map(changes.flat().map((change) => [change.keyHash, change.recordHash]));
 
-test("the root depends on what the keys hold, and on nothing else", () => {
+test("the root depends only on the keys and their values", () => {
   fc.assert(
     fc.property(batches, (changes) => {
       const tree = treeOf(sha256Bytes);
@@ -80,7 +80,7 @@ test("the root depends on what the keys hold, and on nothing else", () => {
   );
 });
 
-test("a proof leads to the root, and shows what the key holds, or that it holds nothing", () => {
+test("a proof leads to the root, and shows the key's value or its absence", () => {
   fc.assert(
     fc.property(batches, keyHash, (changes, asked) => {
       const tree = treeOf(sha256Bytes);

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { fromUtf8, toUtf8 } from "../../../node/src/store/utf8.ts";
 
-test("any text becomes UTF-8 as the host has it, and is the same again", () => {
+test("any text encodes to the same UTF-8 as Node's, and survives a round trip", () => {
   const text = fc.string({
     unit: fc.oneof(fc.string({ unit: "binary" }), fc.constant("\ud800%u41")),
   });

@@ -50,7 +50,7 @@ const secret: Write = {
   salt: makeSalt(),
 };
 
-test("the open part tells which keys were written, and nothing of their values", () => {
+test("the open part shows which keys were written, but nothing about their values", () => {
   const [payload, again] = [secret, { ...secret, salt: makeSalt() }].map((each) =>
     encodeWrites([each], sha256Bytes),
   );
@@ -64,7 +64,7 @@ test("the open part tells which keys were written, and nothing of their values",
   expect(openPartOf(again)).not.toEqual(open);
 });
 
-test("values can be left out one by one, and the rest still be checked", () => {
+test("values can be left out individually, and the rest can still be checked", () => {
   const writes = [secret, { ...secret, key: toBytes("name"), value: toBytes("ada") }];
   const payload = encodeWrites(writes, sha256Bytes);
   const shown = withoutValues(payload, (each) => each.kind === "put" && each.key === "name");
@@ -75,7 +75,7 @@ test("values can be left out one by one, and the rest still be checked", () => {
   expect(valuesMatchHashes(shown, sha256Bytes)).toBe(false);
 });
 
-test("a value neither lends bytes to its salt nor takes some from it", () => {
+test("moving bytes between a value and its salt is detected", () => {
   const amount = { ...secret, value: toBytes("1000000") };
   const payload = encodeWrites([amount], sha256Bytes);
   const salted = amount.salt + amount.value;
@@ -92,14 +92,14 @@ test("a value neither lends bytes to its salt nor takes some from it", () => {
   expect(valuesMatchHashes(payload, sha256Bytes)).toBe(true);
 });
 
-test("a value that was changed is found out by its hash", () => {
+test("a changed value is detected by its hash", () => {
   const payload = encodeWrites([secret], sha256Bytes);
   const last = payload.length - 1;
   payload[last] = (payload[last] ?? 0) ^ 1;
   expect(() => decodeWrites(payload, sha256Bytes)).toThrow("not the one that its entry was hashed");
 });
 
-test("bytes that are no writes are refused, and never read beyond their end", () => {
+test("bytes that are not writes are refused, and never read beyond their end", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
       const payload = Uint8Array.of(2, ...garbage);

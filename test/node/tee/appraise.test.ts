@@ -39,7 +39,7 @@ test("good evidence passes every check", () => {
   expect(failuresOf(goodEvidence)).toEqual([]);
 });
 
-test("a table of checks has one order, whatever fails", () => {
+test("the checks are listed in the same order, whichever fails", () => {
   const names = (evidence: Evidence) => platformChecks(evidence).map(({ name }) => name);
   expect(names(quoted({ qeVendorId: "00".repeat(16) }))).toEqual(names(goodEvidence));
   expect(new Set(names(goodEvidence)).size).toBe(names(goodEvidence).length);
@@ -70,26 +70,29 @@ const ofQuote: readonly [string, Evidence, Partial<Check>][] = [
   ["app id event", measured({ appId: null }), { actual: "none" }],
   ["instance id event", measured({ instanceId: null }), { actual: "none" }],
 ];
-test.each(ofQuote)("%s fails alone among a quote's own checks", (name, evidence, found) => {
+test.each(ofQuote)("%s is the only platform check that fails", (name, evidence, found) => {
   const failures = platformChecks(evidence).filter(({ ok }) => !ok);
   expect(failures).toEqual([expect.objectContaining({ name, ...found })]);
 });
 
-test.each([0, 1, 2, 3])("a log that does not replay register %i fails by its name", (register) => {
-  const rtmrs = [...goodEvidence.quote.rtmrs] as [string, string, string, string];
-  rtmrs[register] = other;
-  const replayed = { ...goodEvidence, log: { ...goodEvidence.log, rtmrs } };
-  expect(failuresOf(replayed)).toEqual([
-    {
-      name: `event log, RTMR${register}`,
-      ok: false,
-      expected: goodEvidence.quote.rtmrs[register],
-      actual: other,
-    },
-  ]);
-});
+test.each([0, 1, 2, 3])(
+  "an event log that does not replay to register %i fails that register's check",
+  (register) => {
+    const rtmrs = [...goodEvidence.quote.rtmrs] as [string, string, string, string];
+    rtmrs[register] = other;
+    const replayed = { ...goodEvidence, log: { ...goodEvidence.log, rtmrs } };
+    expect(failuresOf(replayed)).toEqual([
+      {
+        name: `event log, RTMR${register}`,
+        ok: false,
+        expected: goodEvidence.quote.rtmrs[register],
+        actual: other,
+      },
+    ]);
+  },
+);
 
-test("a digest that is not its event's fails, and names the event", () => {
+test("a digest that does not match its event fails, and the check names the event", () => {
   const wrongDigest = { event: "compose-hash", expected: "aa", actual: "bb" };
   const log = { ...goodEvidence.log, wrongDigest };
   expect(failuresOf({ ...goodEvidence, log })).toEqual([
@@ -115,12 +118,15 @@ const ofReference: readonly [string, Reference, Partial<Check>][] = [
   ["device", admitting({ deviceAllowed: false }), { expected: listed, actual: "de".repeat(32) }],
   ["KMS root", admitting({ kmsRoot: memberId(`0x${"99".repeat(20)}`) }), {}],
 ];
-test.each(ofReference)("%s is held against contract and policy", (name, reference, found) => {
-  const [first] = failuresOf(goodEvidence, reference);
-  expect(first).toMatchObject({ name, ...found });
-});
+test.each(ofReference)(
+  "%s is checked against the contract and the policy",
+  (name, reference, found) => {
+    const [first] = failuresOf(goodEvidence, reference);
+    expect(first).toMatchObject({ name, ...found });
+  },
+);
 
-test("what is allowed by policy may still be too old for the contract", () => {
+test("a TCB status that the policy allows may still be too old for the contract", () => {
   const trust = { tcbStatus: "SWHardeningNeeded", advisoryIds: [] };
   expect(failuresOf(goodEvidence, { ...goodReference, trust })).toEqual([
     {
@@ -152,7 +158,7 @@ const withImages = (...osMeasurements: OsMeasurements[]): Reference => ({
   policy: { ...goodReference.policy, osMeasurements },
 });
 
-test("one of the listed images is enough, and RTMR0 may be left open", () => {
+test("matching one listed image is enough, and RTMR0 may be left out", () => {
   const { rtmr0: _, ...open } = image;
   const stranger = { ...image, name: "old", mrTd: other };
   expect(failuresOf(goodEvidence, withImages(stranger, image))).toEqual([]);
@@ -160,7 +166,7 @@ test("one of the listed images is enough, and RTMR0 may be left open", () => {
 });
 
 test.each(["mrTd", "rtmr0", "rtmr1", "rtmr2"] as const)(
-  "another %s than that of every listed image is refused",
+  "a value of %s that no listed image has is refused",
   (register) => {
     const found = failuresOf(goodEvidence, withImages({ ...image, [register]: other }));
     expect(found).toMatchObject([{ name: "OS measurements", expected: "those of dstack-0.5.8" }]);
@@ -168,7 +174,7 @@ test.each(["mrTd", "rtmr0", "rtmr1", "rtmr2"] as const)(
   },
 );
 
-test("a key that dstack gave to another instance, app or wallet is refused by that link's name", () => {
+test("a key that dstack gave to another instance, app or wallet fails the check of that link", () => {
   const elsewhere = proven({ purpose: `cluster-node:${"ee".repeat(20)}` });
   expect(failuresOf(elsewhere)).toMatchObject([{ name: "app key" }]);
   expect(failuresOf(proven({ purpose: "disk" }))).toMatchObject([{ name: "app key" }]);
@@ -178,7 +184,7 @@ test("a key that dstack gave to another instance, app or wallet is refused by th
   expect(failuresOf(stolen)).toMatchObject([{ name: "derived key", expected: wallet }]);
 });
 
-test("keys that are no points of the curve are refused, not stumbled over", () => {
+test("keys that are not points on the curve fail their checks without an exception", () => {
   const broken = { ...keyProofOf(), derivedPublicKey: `0x${"00".repeat(64)}` };
   const evidence = { ...goodEvidence, proof: { ...goodEvidence.proof, keyProof: broken } };
   expect(failuresOf(evidence).map(({ name }) => name)).toEqual(["derived key", "app key"]);

@@ -94,7 +94,7 @@ test("a genuine quote does not vouch for another key, wallet, cluster or block",
   }
 });
 
-test("whoever shows another's quote does not cost the recovery of a signature", async () => {
+test("a proof with another boot's quote is refused before its signature is recovered", async () => {
   const proof = await prover()();
   const stranger = { ...proof, bootKey: bootKey("b3".repeat(32)) };
   Object.defineProperty(stranger, "signature", { get: () => expect.unreachable("it was read") });
@@ -103,7 +103,7 @@ test("whoever shows another's quote does not cost the recovery of a signature", 
   expect(first).toMatchObject({ name: "report data", ok: false });
 });
 
-test("a quote is worth nothing without its wallet's own signature", async () => {
+test("a quote is refused without its wallet's own signature", async () => {
   const proof = await prover()();
   const { signature } = await prover(other)();
 
@@ -119,7 +119,7 @@ test("a proof whose block is not on the chain is refused", async () => {
   expect(fault).toMatchObject({ code: "quote.blockUnknown", blockNumber: "7" });
 });
 
-test("a proof is stale once the chain has gone on for longer than allowed", async () => {
+test("a proof is stale once the chain has advanced for longer than allowed", async () => {
   const proof = await prover()();
   // From block 10 on a boot would have named block 8.
   chain.extend(301);
@@ -151,7 +151,7 @@ test("a proof made just now is fresh, however old the blocks are", async () => {
   await expect(verifier()(await prover()())).resolves.toMatchObject({ tcbStatus: "UpToDate" });
 });
 
-test("where no more blocks come, a kept quote grows old by the verifier's own clock", async () => {
+test("a proof ages by the verifier's own clock when no more blocks are mined", async () => {
   const kept = await prover()();
   const verify = verifier();
   chain.extend(3);
@@ -167,7 +167,7 @@ test("where no more blocks come, a kept quote grows old by the verifier's own cl
   await expect(verify(await prover()())).resolves.toMatchObject({ tcbStatus: "UpToDate" });
 });
 
-test("while the chain is away, a proof is accepted for as long as the grace period", async () => {
+test("a proof is accepted during the grace period while the chain is unreachable", async () => {
   const proof = await prover()();
   const verify = verifier({ graceMs: 60_000 });
   await verify(proof);
@@ -179,7 +179,7 @@ test("while the chain is away, a proof is accepted for as long as the grace peri
   expect(await faultOf(verify(proof))).toMatchObject({ code: "chain.unreachable" });
 });
 
-test("a block that the chain will not show is no sign that the chain is away", async () => {
+test("a pruned block does not count as an unreachable chain", async () => {
   const old = await prover()();
   chain.extend(1_000);
   const { blockAt } = chain;
@@ -193,7 +193,7 @@ test("a block that the chain will not show is no sign that the chain is away", a
   await expect(verify(old)).rejects.toThrow("pruned history unavailable");
 });
 
-test("who has never seen the chain accepts nothing while it is away", async () => {
+test("a verifier that has never reached the chain accepts nothing while it is unreachable", async () => {
   const proof = await prover()();
   chain.state.away = true;
   expect(await faultOf(verifier()(proof))).toMatchObject({ code: "chain.unreachable" });
@@ -221,7 +221,7 @@ test("one quote serves all peers, and calls at the same time share it", async ()
   expect(quotes).toBe(1);
 });
 
-test("a proof is made anew when it is five minutes old", async () => {
+test("a proof is renewed when it is five minutes old", async () => {
   const prove = prover();
   const first = await prove();
   chain.extend(100);
@@ -232,7 +232,7 @@ test("a proof is made anew when it is five minutes old", async () => {
   expect(second.quote).not.toBe(first.quote);
 });
 
-test("who is hung up on has another proof at once, though not one for each time", async () => {
+test("a refused proof is renewed at once, but not for every refusal", async () => {
   const prove = prover();
   const first = await prove();
   nowMs = 1;
@@ -249,7 +249,7 @@ test("who is hung up on has another proof at once, though not one for each time"
   expect(quotes).toBe(3);
 });
 
-test("while the chain is away, the last proof is given however old", async () => {
+test("the last proof is returned while the chain is unreachable, however old it is", async () => {
   const prove = prover();
   const first = await prove();
   chain.state.away = true;
@@ -257,12 +257,12 @@ test("while the chain is away, the last proof is given however old", async () =>
   expect(await prove()).toBe(first);
 });
 
-test("without any proof, the reason why none can be made reaches the caller", async () => {
+test("the caller gets the reason if there is no proof and none can be made", async () => {
   chain.state.away = true;
   await expect(prover()()).rejects.toThrow("the chain is away");
 });
 
-test("a proof whose block was reorganised away is replaced beside the calls", async () => {
+test("a proof whose block was removed by a reorganisation is replaced in the background", async () => {
   const prove = prover();
   const first = await prove();
   chain.reorganise(5);

@@ -2,9 +2,9 @@
 import { createServer } from "node:http";
 import type { CollateralFault } from "../../../simulator/src/faults.ts";
 import {
-  type Answer,
-  collateralOf,
-  type Question,
+  type CollateralHandler,
+  type CollateralRequest,
+  createCollateralHandler,
   type Reply,
 } from "../../../simulator/src/pccs/collateral.ts";
 import type { IntelModel } from "../../../simulator/src/pccs/intelLevels.ts";
@@ -45,11 +45,11 @@ export function quoteOf(pki: Pki, change: { readonly teeTcbSvn?: Uint8Array } = 
   return encodeQuote(region, quoteSigner(pki)(region));
 }
 
-const answers = new Map<Pki, Answer>();
+const answers = new Map<Pki, CollateralHandler>();
 
 /** The certificates are issued only once. */
-function answerOf(pki: Pki): Answer {
-  const answer = answers.get(pki) ?? collateralOf(pki);
+function answerOf(pki: Pki): CollateralHandler {
+  const answer = answers.get(pki) ?? createCollateralHandler(pki);
   answers.set(pki, answer);
   return answer;
 }
@@ -57,11 +57,11 @@ function answerOf(pki: Pki): Answer {
 export type Pccs = Awaited<ReturnType<typeof startPccs>>;
 
 /** How a service, or somebody in between, changes the honest answer to a question. */
-export type Change = (question: Question, answer: Answer) => Promise<Reply>;
+export type Change = (question: CollateralRequest, answer: CollateralHandler) => Promise<Reply>;
 
 /** A service that applies the TCB levels of a real model of processors. */
 export function withLevelsOf(pki: Pki, model: IntelModel): Change {
-  const answer = collateralOf(pki, model);
+  const answer = createCollateralHandler(pki, model);
   return (question) => answer(question);
 }
 

@@ -47,7 +47,7 @@ test("digests of run-time events are computed from name and payload", () => {
   expect(wrongDigest).toBeNull();
 });
 
-test("a given digest of a run-time event changes nothing, and is told when it is wrong", () => {
+test("a run-time event's own digest is not used, and is reported if it is wrong", () => {
   const right = digestOf("app-id", appId).toString("hex");
   const lie = "1e".repeat(48);
   expect(read([runtime("app-id", appId, right)]).wrongDigest).toBeNull();
@@ -64,7 +64,7 @@ test("boot events extend their own registers by the digests given, zeros on the 
   expect(rtmrs[3]).toBe("00".repeat(48));
 });
 
-test("events of the second form are JSON with sorted members", () => {
+test("version 2 events are hashed as JSON with sorted members", () => {
   const event = { ...runtime("app-id", appId), version: 2 };
   const text = `{"name":"app-id","payload":"${appId}","type":134217729}`;
   expect(read([event]).rtmrs[3]).toBe(extended(sha384(text)));
@@ -79,7 +79,7 @@ test("the first event of a name counts", () => {
   expect(facts.composeHash).toBe(composeHash);
 });
 
-test("what the application measured after system-ready names no application", () => {
+test("events after system-ready do not identify the application", () => {
   const { facts } = read([
     runtime("system-ready"),
     runtime("app-id", appId),
@@ -89,7 +89,7 @@ test("what the application measured after system-ready names no application", ()
   expect(facts).toMatchObject({ appId: null, composeHash: null, osImageHash: null });
 });
 
-test("an event that is called something else is not measured as what it is", () => {
+test("a renamed event does not replay to the same register", () => {
   const guests = [runtime("compose-hash", "0d".repeat(32)), runtime("system-ready")];
   // The application itself calls EmitEvent.
   const emitted = runtime("compose-hash", composeHash);
@@ -108,7 +108,7 @@ test("events of boot registers, or of other types, name no application", () => {
   expect(read([inBoot, otherType]).facts.appId).toBeNull();
 });
 
-test("a payload of the wrong length is no fact, and hides those after it", () => {
+test("a payload of the wrong length is ignored, and hides later events of its name", () => {
   const { facts } = read([runtime("app-id", "aa"), runtime("app-id", appId)]);
   expect(facts.appId).toBeNull();
 });
@@ -137,6 +137,6 @@ test.each([
   ["half a byte", JSON.stringify([runtime("a", "abc")]), "0.event_payload"],
   ["too long a digest", JSON.stringify([runtime("a", "", "ab".repeat(49))]), "0.digest"],
   ["too many events", JSON.stringify(Array.from({ length: 4_097 }, () => runtime("a"))), "the top"],
-])("%s is refused, and the place is named", (_, text, place) => {
+])("%s is refused, and the error says where", (_, text, place) => {
   expect(() => readEventLog(text)).toThrow(place);
 });

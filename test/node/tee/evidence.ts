@@ -5,7 +5,7 @@ import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/
 import { bootKey } from "../../../node/src/consensus/state/ids.ts";
 import type { BootProof, KeyProof } from "../../../node/src/runtime/attestation.ts";
 import type { Evidence, Reference } from "../../../node/src/tee/appraise.ts";
-import { addressOf, walletOf } from "../../../node/src/tee/own/wallet.ts";
+import { createWallet, publicKeyToAddress } from "../../../node/src/tee/own/wallet.ts";
 import type { Quote } from "../../../node/src/tee/quote/quote.ts";
 
 export const composeHash = "c5".repeat(32);
@@ -38,8 +38,8 @@ export function keyProofOf(
   return {
     derivedPublicKey: hex(bare(derived)),
     appPublicKey: hex(bare(app)),
-    appSignature: hex(walletOf(app).sign(byApp)),
-    kmsSignature: hex(walletOf(kms).sign(issued)),
+    appSignature: hex(createWallet(app).sign(byApp)),
+    kmsSignature: hex(createWallet(kms).sign(issued)),
   };
 }
 
@@ -66,7 +66,7 @@ const quote: Quote = {
 };
 
 const proof: BootProof = {
-  wallet: walletOf(derived).address,
+  wallet: createWallet(derived).address,
   bootKey: bootKey("b0".repeat(32)),
   tlsKey: "75".repeat(32),
   blockNumber: "7",
@@ -102,7 +102,7 @@ export const goodReference: Reference = {
   trust: { tcbStatus: "UpToDate", advisoryIds: [] },
   admission: {
     appId,
-    kmsRoot: addressOf(secp256k1.getPublicKey(kms, false)),
+    kmsRoot: publicKeyToAddress(secp256k1.getPublicKey(kms, false)),
     composeHashAllowed: true,
     deviceAllowed: true,
     osImageAllowed: true,

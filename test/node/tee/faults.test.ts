@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { DstackClient } from "@phala/dstack-sdk";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { BootProof } from "../../../node/src/runtime/attestation.ts";
-import { proveKey, walletKeyOf } from "../../../node/src/tee/keyProof.ts";
-import { guestAgent } from "../../../node/src/tee/own/agent.ts";
+import { getWalletDerivation, proveKey } from "../../../node/src/tee/keyProof.ts";
+import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
-import { walletOf } from "../../../node/src/tee/own/wallet.ts";
+import { createWallet } from "../../../node/src/tee/own/wallet.ts";
 import { faultOf } from "../../support/faults.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { recordingLog } from "../../support/recorders.ts";
@@ -46,7 +46,7 @@ async function proofAndVerifier(change: VerifierChange = {}) {
   return { proof, there, ...verificationOf(simulator, there, enclave, change) };
 }
 
-test("what nothing is wrong with is accepted", async () => {
+test("a valid proof is accepted", async () => {
   const { proof, verify, reverify } = await proofAndVerifier();
   expect(await verify(proof)).toMatchObject({ tcbStatus: "UpToDate" });
   expect(await reverify(proof)).toMatchObject({ deviceId: simulator.deviceId });
@@ -60,7 +60,7 @@ test.each([
   ["wrong-event-log", rejectedFor("event log, RTMR3")],
   ["foreign-root", rejectedFor("chain of trust")],
   ["bad-signature", rejectedFor("chain of trust")],
-] as const)("%s is told by its name", async (fault, expected) => {
+] as const)("%s is reported by its name", async (fault, expected) => {
   expect(await faultWith({ faults: [fault] })).toMatchObject(expected);
 });
 
@@ -71,7 +71,7 @@ test.each([
   ["expired-collateral", { code: "quote.unverifiable" }],
   ["not-found", { code: "quote.unverifiable" }],
   ["unavailable", { code: "quote.unverifiable" }],
-] as const)("collateral that is %s is told by its name", async (fault, expected) => {
+] as const)("collateral that is %s is reported by its name", async (fault, expected) => {
   await simulator.setFaults([fault]);
   try {
     const { proof, verify } = await proofAndVerifier();
@@ -81,7 +81,7 @@ test.each([
   }
 });
 
-test("what the contract stops allowing is refused the next time, and then allowed again", async () => {
+test("a boot is refused once the contract stops allowing it, and accepted when it is allowed again", async () => {
   const { proof, there, verify, reverify } = await proofAndVerifier();
   await verify(proof);
   there.state.admission = { ...there.state.admission, composeHashAllowed: false };
@@ -94,7 +94,7 @@ test("what the contract stops allowing is refused the next time, and then allowe
   expect(await reverify(proof)).toMatchObject({ composeHash: simulator.composeHash });
 });
 
-test("a boot that lives is judged again however old its block has grown", async () => {
+test("a running boot can be verified again, however old its block is", async () => {
   const { proof, there, verify, reverify } = await proofAndVerifier();
   there.extend(1_000);
   expect(await faultOf(verify(proof))).toMatchObject({ code: "quote.stale" });
@@ -133,7 +133,7 @@ async function measurementsIn(of: Enclave) {
   return { mrTd: at(184), rtmr0: at(376), rtmr1: at(424), rtmr2: at(472) };
 }
 
-test("one instance passes neither for another, nor for a listed OS image, by events that it emits", async () => {
+test("an instance cannot pose as another instance or a listed OS image by emitting events", async () => {
   const shared = await startSimulator({ instances: 2, pccs: true });
   onTestFinished(() => shared.stop());
   const [victimId = ""] = shared.instanceIds;
@@ -149,12 +149,12 @@ test("one instance passes neither for another, nor for a listed OS image, by eve
     await client.emitEvent(name, Buffer.from(payload, "hex"));
   }
   // All instances share the app's key, and GetKey accepts any path and purpose.
-  const { path, purpose } = walletKeyOf(victimId, null);
-  const answer = await guestAgent(socket).key(path, purpose);
+  const { path, purpose } = getWalletDerivation(victimId, null);
+  const answer = await createGuestAgent(socket).key(path, purpose);
   const { proof: keyProof } = proveKey(answer, purpose, shared.appId);
   const own = await openEnclave({ endpoint: socket, log: recordingLog().log });
   const there = chainOf(10, admissionOf(shared));
-  const proof = await proverOf({ ...own, wallet: walletOf(answer.key), keyProof }, there)();
+  const proof = await proverOf({ ...own, wallet: createWallet(answer.key), keyProof }, there)();
 
   const { verify } = verificationOf(shared, there, { instanceId: victimId });
   expect(await faultOf(verify(proof))).toMatchObject(rejectedFor("instance id"));
@@ -181,7 +181,7 @@ function withoutNames(eventLog: string): string {
   );
 }
 
-test("an event log that cannot be read is held against the boot that signed for it", async () => {
+test("an unreadable event log rejects the boot that signed it", async () => {
   const { proof, verify } = await proofAndVerifier();
   expect(await faultOf(verify({ ...proof, eventLog: "{}" }))).toMatchObject({
     ...rejectedFor("evidence"),
@@ -189,7 +189,7 @@ test("an event log that cannot be read is held against the boot that signed for 
   });
 });
 
-test("another instance's record refuses a member by its instance id", async () => {
+test("a member whose record names another instance id is refused", async () => {
   const there = chain();
   const proof: BootProof = await proverOf(enclave, there)();
   const { verify } = verificationOf(simulator, there, { instanceId: "ee".repeat(20) });

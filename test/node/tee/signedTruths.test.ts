@@ -46,7 +46,7 @@ async function judgeBy(change: Change): Promise<unknown> {
   return await faultOf(judging);
 }
 
-test("the list of an authority that did not certify a platform does not clear it", async () => {
+test("a revoked platform is not cleared by another authority's revocation list", async () => {
   const revoked = (query: URLSearchParams): Change => {
     return (question, answer) => {
       const isList = question.query.has("ca");
@@ -77,12 +77,12 @@ function tcbInfoWith(fields: object): Change {
 test.each([
   ["model", { fmspc: "00806F050000" }],
   ["provisioning enclave", { pceId: "0001" }],
-])("TCB info of another %s leaves a good quote unjudged, not refused", async (_, fields) => {
+])("TCB info of another %s makes a good quote unverifiable, not refused", async (_, fields) => {
   expect(await judgeBy(tcbInfoWith({}))).toBe("accepted");
   expect(await judgeBy(tcbInfoWith(fields))).toMatchObject({ code: "quote.unverifiable" });
 });
 
-test("a part that is held back is not taken back, and keeps no other from being used", async () => {
+test("a stale part of the collateral does not replace a newer one, and does not block other parts", async () => {
   const clock = { ms: 0 };
   const now = { identity: new Date(), others: new Date() };
   const { state, url } = await startPccs(pki, (question, answer) =>
@@ -108,7 +108,7 @@ test("a part that is held back is not taken back, and keeps no other from being 
   expect((await issued()).identity).toBe(first.identity);
 });
 
-test("no certificate but the configured root tells where else a node asks", async () => {
+test("only the configured root can name another URL for its revocation list", async () => {
   const asked: string[] = [];
   const inside = createServer((request, response) => {
     asked.push(request.url ?? "");

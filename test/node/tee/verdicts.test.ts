@@ -46,14 +46,14 @@ test("a boot that was verified is not verified again, whatever proof it brings n
   expect(verdicts.of(keyOf(1))).toMatchObject({ kind: "verified", appraisal, atMs: 0 });
 });
 
-test("a verdict for one wallet says nothing of another with the same boot key", async () => {
+test("a verdict for one wallet does not apply to another with the same boot key", async () => {
   const { verdicts, verify } = setUp();
   await verdicts.verify(proofOf(1));
   verify.mockRejectedValueOnce(refusal);
   await refused(verdicts.verify(proofOf(1, "bb"))).toThrow("compose hash");
 });
 
-test("who asks while a proof is being verified shares the answer", async () => {
+test("concurrent verifications of one proof share the result", async () => {
   const { verdicts, verify } = setUp();
   const { promise, resolve } = Promise.withResolvers<Appraisal>();
   verify.mockReturnValueOnce(promise);
@@ -63,7 +63,7 @@ test("who asks while a proof is being verified shares the answer", async () => {
   expect(verify).toHaveBeenCalledTimes(1);
 });
 
-test("a refusal for what the boot is stays known, and is judged anew after a while", async () => {
+test("a rejection is cached, and the boot is verified again after a while", async () => {
   const { verdicts, verify, clock } = setUp();
   verify.mockRejectedValueOnce(refusal);
   await refused(verdicts.verify(proofOf(1))).toThrow("compose hash");
@@ -87,14 +87,17 @@ test.each([
   ["quote.unverifiable", unverifiable("the PCCS is away")],
   ["chain.unreachable", new ClusterError({ code: "chain.unreachable" }, "away")],
   ["error", new Error("a bug")],
-])("what cannot be judged now, by %s, leaves no verdict and is counted", async (code, error) => {
-  const { verdicts, verify, counted } = setUp();
-  verify.mockRejectedValueOnce(error);
-  await refused(verdicts.verify(proofOf(1))).toBe(error);
-  expect(verdicts.of(keyOf(1))).toBeNull();
-  expect(counted).toEqual([["attestation_refused_total", { check: code }]]);
-  expect(await verdicts.verify(proofOf(1))).toBe(appraisal);
-});
+])(
+  "a proof that is unverifiable because of %s leaves no verdict, and is counted",
+  async (code, error) => {
+    const { verdicts, verify, counted } = setUp();
+    verify.mockRejectedValueOnce(error);
+    await refused(verdicts.verify(proofOf(1))).toBe(error);
+    expect(verdicts.of(keyOf(1))).toBeNull();
+    expect(counted).toEqual([["attestation_refused_total", { check: code }]]);
+    expect(await verdicts.verify(proofOf(1))).toBe(appraisal);
+  },
+);
 
 const mismatch = { expected: "aa", actual: "nobody" };
 test.each([
@@ -107,7 +110,7 @@ test.each([
     "quote.walletMismatch",
     new QuoteError({ code: "quote.walletMismatch", ...mismatch }, "nobody's signature"),
   ],
-])("who poses as a member leaves no verdict, by %s, and displaces none", async (_, fault) => {
+])("an impostor that fails with %s leaves no verdict, and displaces none", async (_, fault) => {
   const { verdicts, verify } = setUp();
   verify.mockRejectedValueOnce(refusal);
   await refused(verdicts.verify(proofOf(9_999))).toThrow("compose hash");
@@ -126,7 +129,7 @@ test("refusals are counted by the check that failed", async () => {
   expect(counted).toEqual([["attestation_refused_total", { check: "compose hash" }]]);
 });
 
-test("renewal judges what is kept by present rules, and forgets the rest", async () => {
+test("a renewal verifies the kept boots by the current rules, and forgets the rest", async () => {
   const { verdicts, reverify, clock } = setUp();
   for (const number of [1, 2, 3]) await verdicts.verify(proofOf(number));
   clock.ms = 60_000;
@@ -140,7 +143,7 @@ test("renewal judges what is kept by present rules, and forgets the rest", async
   expect(verdicts.of(keyOf(3))).toBeNull();
 });
 
-test("a renewal that cannot judge leaves the verdict as it is", async () => {
+test("a renewal that cannot verify a boot leaves its verdict unchanged", async () => {
   const { verdicts, reverify, clock } = setUp();
   await verdicts.verify(proofOf(1));
   clock.ms = 60_000;
@@ -149,7 +152,7 @@ test("a renewal that cannot judge leaves the verdict as it is", async () => {
   expect(verdicts.of(keyOf(1))).toMatchObject({ kind: "verified", atMs: 0 });
 });
 
-test("a renewal takes a refusal back", async () => {
+test("a renewal can reverse a refusal", async () => {
   const { verdicts, verify } = setUp();
   verify.mockRejectedValueOnce(refusal);
   await refused(verdicts.verify(proofOf(1))).toThrow();
@@ -157,7 +160,7 @@ test("a renewal takes a refusal back", async () => {
   expect(verdicts.refused()).toEqual([]);
 });
 
-test("a host's clones displace one another, and neither members' verdicts nor kept ones", async () => {
+test("a host's clones displace one another, but not other members' verdicts or pinned ones", async () => {
   const { verdicts } = setUp();
   await verdicts.verify(proofOf(1, "bb"));
   await verdicts.verify(proofOf(2));

@@ -36,12 +36,12 @@ function verifier(change: Partial<ReturnType<typeof admissionOf>> = {}): VerifyW
 }
 const isUser = async (name: string) => name === user;
 
-test("a quote makes its key that of the user who runs this code in this app", async () => {
+test("a quote binds its key to the user for its app and compose hash", async () => {
   const { publicKey } = statement;
   await expect(verifier()(proof, isUser)).resolves.toEqual({ user, publicKey });
 });
 
-test("a genuine quote is worth nothing for another key, nonce or cluster", async () => {
+test("a genuine quote is refused for another key, nonce or cluster", async () => {
   const verify = verifier();
   const forged = [{ publicKey: keyOf() }, { nonce: "18".repeat(32) }];
   for (const change of forged) {
@@ -53,13 +53,13 @@ test("a genuine quote is worth nothing for another key, nonce or cluster", async
   expect(await faultOf(verify(foreign, isUser))).toMatchObject({ check: "report data" });
 });
 
-test("a member's quote is none of a workload, though it holds the caller's nonce", async () => {
+test("a member's quote is refused as a workload's, even with the caller's nonce", async () => {
   const { quote, eventLog } = await proverOf(enclave, chainOf(10, admissionOf(simulator)))();
   const fault = await faultOf(verifier()({ ...proof, quote, eventLog }, isUser));
   expect(fault).toMatchObject({ check: "report data" });
 });
 
-test("a machine to which dstack gave no key of the app may call itself what it likes", async () => {
+test("a machine without a dstack key of the app is refused, whatever it claims", async () => {
   const verify = verifier();
   const reportData = workloadReportData(cluster, statement);
   const other = await proveWorkload(simulator.sockets[1], cluster, statement);
@@ -72,7 +72,7 @@ test("a machine to which dstack gave no key of the app may call itself what it l
   expect(await faultOf(verify(byMember, isUser))).toMatchObject({ check: "derived key" });
 });
 
-test("who is no user costs no verification", async () => {
+test("an unknown user is refused before the expensive checks", async () => {
   const unreachable = { ...proof, keyProof: enclave.keyProof };
   const fault = await faultOf(verifier()(unreachable, async () => false));
   expect(fault).toMatchObject({
@@ -82,21 +82,21 @@ test("who is no user costs no verification", async () => {
   });
 });
 
-test("machines and images are those that members may have", async () => {
+test("workloads must run on devices and images that are allowed for members", async () => {
   const fault = await faultOf(verifier({ deviceAllowed: false })(proof, isUser));
   expect(fault).toMatchObject({ check: "device" });
   const images = { osImagesRestricted: true, osImageAllowed: false };
   expect(await faultOf(verifier(images)(proof, isUser))).toMatchObject({ check: "OS image" });
 });
 
-test("what is no proof is told so", async () => {
+test("a malformed proof is refused with quote.malformed", async () => {
   for (const sent of [{}, null, { ...proof, publicKey: "x" }, { ...proof, quote: "04" }]) {
     const fault = await faultOf(verifier()(sent, isUser));
     expect(fault).toMatchObject({ code: "quote.malformed" });
   }
 });
 
-test("the members' own app is whoever runs code that the contract allows for members", async () => {
+test("the user members/app must run code that the contract allows for members", async () => {
   const own = { ...proof, user: "members/app" };
   const isOwn = async (name: string) => name === own.user;
   const allowing = (composeHashAllowed: boolean) =>

@@ -1,6 +1,6 @@
 import type { RequestListener } from "node:http";
 import { expect, test } from "vitest";
-import { nameRequest } from "../../../node/src/http/message/requestId.ts";
+import { assignRequestId } from "../../../node/src/http/message/requestId.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { createEndpointProbe, findProbeUrl } from "../../../node/src/transport/probeEndpoint.ts";
 import { serveHttp } from "../../support/servers.ts";
@@ -18,7 +18,7 @@ test.each([
   [504, false],
 ])("a response with status %i and the request's id counts as reachable: %s", async (status, is) => {
   const reachable = await probeServer((request, response) => {
-    nameRequest(request, response);
+    assignRequestId(request, response);
     response.writeHead(status).end();
   });
   expect(reachable).toBe(is);

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
-import { identityOf } from "../../../scripts/lib/identity.ts";
+import { identifyProcess } from "../../../scripts/lib/identity.ts";
 
 /** Starts a program as a cluster does, pauses it, and prints its pid. */
 const interruptedTest = `
@@ -14,10 +14,10 @@ test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)(
     const args = ["--import", "./test/support/endChildren.ts", "--eval", interruptedTest];
     const worker = spawn(process.execPath, args);
     const pid = Number(String(await once(worker.stdout, "data")));
-    onTestFinished(() => void (identityOf(pid) !== null && process.kill(pid, "SIGKILL")));
-    expect(identityOf(pid)).not.toBeNull();
+    onTestFinished(() => void (identifyProcess(pid) !== null && process.kill(pid, "SIGKILL")));
+    expect(identifyProcess(pid)).not.toBeNull();
     worker.kill(signal);
     expect(await once(worker, "exit")).toEqual([null, signal]);
-    await expect.poll(() => identityOf(pid)).toBeNull();
+    await expect.poll(() => identifyProcess(pid)).toBeNull();
   },
 );

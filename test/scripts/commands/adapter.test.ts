@@ -64,7 +64,7 @@ test.each([
   { "sec-fetch-site": "same-origin" },
   { host: "rebound.example:8000" },
   { host: "localhost.rebound.example", origin: frontend },
-])("a request with %j reaches neither key nor token", async (headers) => {
+])("a request with %j can use neither the key nor the token", async (headers) => {
   const { ask, open, written, passedOn } = await serve();
   for (const route of ["POST /api/v1/jobs", "GET /api/v1/jobs/available?worker=0xab"]) {
     expect(await ask(route, headers)).toMatchObject({ status: 403 });
@@ -73,7 +73,7 @@ test.each([
   expect([written, passedOn]).toEqual([[], []]);
 });
 
-test("a write that goes on to the next member keeps its key, and the next write has another", async () => {
+test("a write keeps its idempotency key on failover, and the next write gets a new one", async () => {
   const { ask, keys } = await serve({ isFirstCutOff: true });
   await ask("POST /api/betanet/deploy");
   await ask("POST /api/betanet/deploy");
@@ -107,7 +107,7 @@ test("streams end when their member becomes unhealthy, and new ones go to anothe
   expect(String((await once(open(), "message"))[0])).toBe('"healthy"');
 });
 
-test("programs and the named frontend write, and large rewards stay exact", async () => {
+test("local programs and the allowed frontend can write, and large rewards stay exact", async () => {
   const { ask, written } = await serve();
   const page = { origin: frontend, "sec-fetch-site": "same-site" };
   const admitted = { headers: { "access-control-allow-origin": frontend } };
@@ -183,7 +183,7 @@ test("rewards, gas and transactions with an unknown outcome use up the budget, a
   ]);
 });
 
-test("a read goes on from a member that is cut off", async () => {
+test("a read fails over from a partitioned member", async () => {
   const { ask } = await serve({ isFirstCutOff: true });
   expect(await ask("GET /api/v1/jobs")).toMatchObject({ status: 200 });
 });
@@ -191,7 +191,7 @@ test("a read goes on from a member that is cut off", async () => {
 const rich = { address: "0xab", balance: async () => 1_000n, send: async () => ({ logs: [] }) };
 const outgoing = { to: "0xcd", data: "0x", value: 1n } as const;
 
-test("a post is repeated only if nothing was sent, and else the refusal says what became of it", async () => {
+test("a post is retried only if nothing was sent; otherwise the error reports its outcome", async () => {
   const said: string[] = [];
   const { once } = createPayments(rich, (sentence) => said.push(sentence));
   const post = (name: string, failsAt?: "start" | "end") =>
@@ -215,7 +215,7 @@ test("a post is repeated only if nothing was sent, and else the refusal says wha
   expect(said).toEqual(["a post may have been paid: not mined yet"]);
 });
 
-test("a stop waits for a post that is paid, and pays no other", async () => {
+test("a stop waits for a funded post, and funds no other", async () => {
   const stopping = new AbortController();
   const { once, finish } = createPayments(withBudget(rich, 100n, stopping.signal), () => undefined);
   const described: string[] = [];

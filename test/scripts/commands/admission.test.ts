@@ -5,7 +5,7 @@ import { writeRecord } from "../../../scripts/target/record.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { serveHttp } from "../../support/servers.ts";
 
-test("where no guest agent is, the error names --agent, and the local cluster's if there is one", async () => {
+test("the error for a missing guest agent suggests --agent, and the local cluster's socket if there is one", async () => {
   const offer = { nonce: "ab".repeat(32), chainId: 1, contract: `0x${"33".repeat(20)}` };
   const url = await serveHttp((_, response) => response.end(JSON.stringify(offer)));
   const dataDir = temporaryFolder();

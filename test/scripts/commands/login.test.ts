@@ -24,12 +24,12 @@ async function relay(endpoint: (own: string) => string) {
   return (...more: readonly string[]) => main([url, ...signing, ...more]);
 }
 
-test("a text of another node is not signed, whoever hands it on", async () => {
+test("login does not sign a message relayed from another node", async () => {
   const login = await relay(() => "https://node.example");
   await expect(login()).rejects.toThrow('this node calls itself "https://node.example"');
 });
 
-test("nor is that of another cluster than the one that was named", async () => {
+test("login does not sign a message from a cluster other than --contract", async () => {
   const login = await relay((own) => own);
   const other = `0x${"34".repeat(20)}`;
   await expect(login("--contract", other)).rejects.toThrow(`another cluster than that of ${other}`);
@@ -37,7 +37,7 @@ test("nor is that of another cluster than the one that was named", async () => {
   await expect(login("--contract", contract)).rejects.toThrow("rpc 1 (127.0.0.1:1)");
 });
 
-test("nothing is said to a node before it has shown the key that was pinned", async () => {
+test("nothing is sent to a node before it has shown the pinned key", async () => {
   const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity("127.0.0.1");
   const heard: string[] = [];
   const key = privateKey.export({ type: "pkcs8", format: "pem" });
@@ -57,7 +57,7 @@ test("nothing is said to a node before it has shown the key that was pinned", as
   expect(heard).toEqual(["/login"]);
 });
 
-test("an account of a chain that is not named is one of the local cluster's", async () => {
+test("--unlocked without --rpc uses the local cluster's chain", async () => {
   const nowhere = ["--data-dir", "/dev/null/none"];
   const signed = main(["http://127.0.0.1:1", "--unlocked", address, ...nowhere]);
   await expect(signed).rejects.toThrow("/dev/null/none");

@@ -11,13 +11,13 @@ test.each([
   ["My Service", "expected a lower-case letter"],
   ["2nd", "expected a lower-case letter"],
   ["jobs", "would replace the built-in service jobs"],
-])("the name %s is refused, and nothing is made", async (name, reason) => {
+])("the name %s is refused, and nothing is created", async (name, reason) => {
   const ended = await runCommand(["new", join(folder, name)]);
   expect(ended).toMatchObject({ code: 2, complaint: expect.stringContaining(reason) });
   expect(readdirSync(folder)).not.toContain(name);
 });
 
-test("a file, or a folder with something in it, stays as it is", async () => {
+test("an existing file or non-empty folder is left unchanged", async () => {
   const used = join(folder, "used");
   mkdirSync(used);
   writeFileSync(join(used, "notes"), "mine");
@@ -33,7 +33,7 @@ test("a file, or a folder with something in it, stays as it is", async () => {
   expect(readFileSync(join(used, "notes"), "utf8")).toBe("mine");
 });
 
-test("a link that leads nowhere is named as such", async () => {
+test("a dangling symlink is reported as such", async () => {
   symlinkSync(join(folder, "gone"), join(folder, "link"));
   expect(await runCommand(["new", join(folder, "link")])).toMatchObject({
     code: 2,

@@ -1,10 +1,10 @@
 /** On a separate chain, the contract's owner allows a workload, and a node reads it. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { viewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
+import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { main } from "../../../scripts/commands/workload.ts";
-import { identityOf } from "../../../scripts/lib/identity.ts";
+import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import { layoutOf } from "../../../scripts/target/layout.ts";
 import { chainPortOf } from "../../../scripts/target/ports.ts";
 import { writeRecord } from "../../../scripts/target/record.ts";
@@ -38,12 +38,12 @@ const run = (workload: string, how: readonly string[], account = accounts[0] ?? 
   ]);
 const known = () =>
   readWorkloads(
-    viewCalls(rpcEndpoint(anvil.url, 0, patienceMs), workloadsContract),
+    createViewCalls(createRpcEndpoint(anvil.url, 0, patienceMs), workloadsContract),
     contract,
     "latest",
   );
 
-test("the owner gives roles and takes them away, at the address that nodes know", async () => {
+test("the owner grants and revokes roles in the contract that nodes read", async () => {
   expect(await known()).toEqual([]);
   expect(await run(user, ["--role", "shop"])).toMatchObject({ exitCode: 0 });
   expect(await run(other, ["--role", "shop"])).toMatchObject({ exitCode: 0 });
@@ -59,17 +59,17 @@ test("the owner gives roles and takes them away, at the address that nodes know"
   expect(await known()).toEqual([{ user: other, role: "shop" }]);
 });
 
-test("nobody else does, and is told whose call it is", async () => {
+test("an account other than the owner cannot grant roles", async () => {
   const refused = await run(user, ["--role", "root"], accounts[1]);
   expect(refused).toMatchObject({ exitCode: 1 });
   expect((await known()).filter((each) => each.user === user)).toEqual([]);
 });
 
-test("without a contract it is the local cluster's, whose chain signs for the owner", async () => {
+test("the default contract is the local cluster's, whose chain signs for the owner", async () => {
   const dataDir = temporaryFolder();
   const local = () => main([user, "--role", "local", "--data-dir", dataDir, "--yes"]);
   await expect(local()).rejects.toThrow(/^expected --contract and --rpc, or a local cluster: /);
-  const self = identityOf(process.pid) ?? expect.unreachable();
+  const self = identifyProcess(process.pid) ?? expect.unreachable();
   await writeRecord(layoutOf(dataDir).record, {
     format: 2,
     basePort: anvil.port - chainPortOf(0),
@@ -91,6 +91,6 @@ test("without a contract it is the local cluster's, whose chain signs for the ow
 test.each([
   [[], "expected --role or --remove"],
   [["--role", "shop", "--remove"], "expected --role or --remove"],
-])("%j is refused before anything is looked at", async (how, reason) => {
+])("%j is refused before the chain is read", async (how, reason) => {
   await expect(run(user, how)).rejects.toThrow(reason);
 });

@@ -1,7 +1,7 @@
 import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import {
   type Build,
   currentBuild,
@@ -27,7 +27,7 @@ let anvil: Anvil;
 let rpc: Endpoint;
 beforeAll(async () => {
   anvil = await startAnvil();
-  rpc = rpcEndpoint(anvil.url, 0, 30_000);
+  rpc = createRpcEndpoint(anvil.url, 0, 30_000);
 });
 afterAll(() => anvil?.stop());
 

@@ -12,7 +12,7 @@ test.for([
   expect(signedDuration(ms)).toBe(shown);
 });
 
-test("0 is a clock that is right", () => {
+test("0 means no offset", () => {
   expect(readDuration("0")).toBe(0);
 });
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { run } from "../../../scripts/lib/child.ts";
-import { identityOf, isRunning, signalVerified } from "../../../scripts/lib/identity.ts";
+import { identifyProcess, isRunning, signalVerified } from "../../../scripts/lib/identity.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { program } from "./program.ts";
 
@@ -19,7 +19,7 @@ test("a process that reuses a recorded pid is not mistaken for it or signalled",
 });
 
 test("a running process keeps its identity", () => {
-  const first = identityOf(process.pid);
+  const first = identifyProcess(process.pid);
   expect(first).not.toBeNull();
-  expect(identityOf(process.pid)).toEqual(first);
+  expect(identifyProcess(process.pid)).toEqual(first);
 });

@@ -1,9 +1,13 @@
 /** Transactions whose answer is lost, and endpoints over their limit, in front of a real chain. */
 import { generatePrivateKey } from "viem/accounts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Endpoint, RpcRefusal, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import {
+  createRpcEndpoint,
+  type Endpoint,
+  RpcRefusal,
+} from "../../../node/src/chain/endpoints/rpc.ts";
 import { unreachable } from "../../../node/src/chain/errors.ts";
-import { patient } from "../../../scripts/lib/patientEndpoint.ts";
+import { withRateLimitRetries } from "../../../scripts/lib/patientEndpoint.ts";
 import { sendOnce } from "../../../scripts/lib/sendOnce.ts";
 import { viemAt } from "../../../scripts/lib/viem.ts";
 import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operations/jobs/account.ts";
@@ -13,7 +17,7 @@ let anvil: Anvil;
 let rpc: Endpoint;
 beforeAll(async () => {
   anvil = await startAnvil();
-  rpc = rpcEndpoint(anvil.url, 0, 30_000);
+  rpc = createRpcEndpoint(anvil.url, 0, 30_000);
 });
 afterAll(() => anvil?.stop());
 
@@ -69,8 +73,8 @@ test("a rate limit is waited out, and named with a remedy if it lasts", async ()
     let calls = 0;
     return { name: "rpc 1", call: async () => (++calls > refusals ? "0x1" : Promise.reject(busy)) };
   };
-  expect(await patient(limited(2), 60_000).call("eth_chainId", [])).toBe("0x1");
-  await expect(patient(limited(1), 0).call("eth_chainId", [])).rejects.toThrow(
+  expect(await withRateLimitRetries(limited(2), 60_000).call("eth_chainId", [])).toBe("0x1");
+  await expect(withRateLimitRetries(limited(1), 0).call("eth_chainId", [])).rejects.toThrow(
     "rpc 1, eth_chainId: it stays over its rate limit (over rate limit); try again later",
   );
 });

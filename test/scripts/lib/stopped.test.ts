@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
-import { isStopped, stopped } from "../../../scripts/lib/stopped.ts";
+import { isStopped, waitUntilStopped } from "../../../scripts/lib/stopped.ts";
 
 const isKnown = existsSync("/proc/self/task");
 
@@ -12,9 +12,11 @@ test.runIf(isKnown)("a process has stopped when all of its threads have", async 
   await once(child.stdout, "data");
   const pid = child.pid ?? 0;
   expect(isStopped(pid)).toBe(false);
-  await expect(stopped(pid)).rejects.toThrow(`process ${pid} still runs, 5000 ms after SIGSTOP`);
+  await expect(waitUntilStopped(pid)).rejects.toThrow(
+    `process ${pid} still runs, 5000 ms after SIGSTOP`,
+  );
   child.kill("SIGSTOP");
-  await stopped(pid);
+  await waitUntilStopped(pid);
   expect(isStopped(pid)).toBe(true);
   child.kill("SIGCONT");
   await expect.poll(() => isStopped(pid)).toBe(false);
@@ -22,5 +24,5 @@ test.runIf(isKnown)("a process has stopped when all of its threads have", async 
 
 test("waiting for a nonexistent process to stop returns at once", async () => {
   expect(isStopped(2 ** 30)).toBeNull();
-  await stopped(2 ** 30);
+  await waitUntilStopped(2 ** 30);
 });

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { isRunning } from "../../../scripts/lib/identity.ts";
 import { createSupervisor, type Supervisor } from "../../../scripts/lib/supervisor.ts";
-import { becomes } from "../../../scripts/lib/wait.ts";
+import { pollUntil } from "../../../scripts/lib/wait.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { program } from "./program.ts";
@@ -21,7 +21,7 @@ async function supervise({ isUp } = { isUp: true }): Promise<Watched> {
     changed: () => undefined,
     report: (line) => lines.push(line),
   });
-  if (isUp) supervisor.announceEndings();
+  if (isUp) supervisor.reportExits();
   onTestFinished(() => supervisor.stop(["part"], 0));
   return { supervisor, lines, log };
 }
@@ -32,7 +32,7 @@ async function start({ supervisor, log }: Watched, source: string): Promise<void
 
 async function startAndWait(watched: Watched, source: string): Promise<void> {
   await start(watched, source);
-  expect(await becomes(() => readFileSync(watched.log, "utf8").includes("up"), patienceMs)).toBe(
+  expect(await pollUntil(() => readFileSync(watched.log, "utf8").includes("up"), patienceMs)).toBe(
     true,
   );
 }
@@ -41,7 +41,7 @@ test("a service that exits by itself is reported with the end of its log", async
   const watched = await supervise();
   await start(watched, "console.error('the disk is on fire'); process.exit(3)");
 
-  expect(await becomes(() => watched.lines.length > 0, patienceMs)).toBe(true);
+  expect(await pollUntil(() => watched.lines.length > 0, patienceMs)).toBe(true);
   expect(watched.lines[0]).toMatch(/^part ended with exit code 3; its log is .*part\.log$/m);
   expect(watched.lines[0]).toContain("the disk is on fire");
   expect(() => watched.supervisor.requireRunning("part")).toThrow("the disk is on fire");
@@ -51,11 +51,11 @@ test("the restart command of a service is suggested only once the cluster is up"
   const watched = await supervise({ isUp: false });
   const command = program("process.exit(3)", watched.log);
   const revival = "`heal`";
-  await watched.supervisor.start({ name: "part", command, restartCode, revival });
+  await watched.supervisor.start({ name: "part", command, restartCode, restartCommand: revival });
   await watched.supervisor.ended("part");
   const requireRunning = () => watched.supervisor.requireRunning("part");
-  expect(requireRunning).toThrow("once that is mended, start again");
-  watched.supervisor.announceEndings();
+  expect(requireRunning).toThrow("fix that, and start again");
+  watched.supervisor.reportExits();
   expect(requireRunning).toThrow("`heal` starts it again");
 });
 
@@ -64,7 +64,7 @@ test("a replaced service is restarted a limited number of times", async () => {
   await start(watched, `process.exit(${restartCode})`);
 
   const gaveUp = () => watched.lines.some((line) => line.includes("exit code 75"));
-  expect(await becomes(gaveUp, patienceMs)).toBe(true);
+  expect(await pollUntil(gaveUp, patienceMs)).toBe(true);
   const restarts = watched.lines.filter((line) => line.includes("starting it again"));
   expect(restarts).toHaveLength(5);
 });

@@ -3,7 +3,7 @@ import { encodeErrorResult, parseAbi } from "viem";
 import { expect, test } from "vitest";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { unreachable } from "../../../node/src/chain/errors.ts";
-import { receiptOf, viemAt } from "../../../scripts/lib/viem.ts";
+import { viemAt, waitForReceipt } from "../../../scripts/lib/viem.ts";
 import { kmsReader } from "../../../scripts/operations/deploy/kms.ts";
 import { hasVersion } from "../../../scripts/operations/jobs/book.ts";
 
@@ -66,6 +66,6 @@ test("a rate-limit error is not mistaken for a missing contract function", async
 test("a receipt is polled despite endpoint errors, until the timeout", async () => {
   const indexing = new RpcRefusal(-32_000, "transaction indexing is in progress", null);
   const rpc = answering(indexing, null, { status: "0x1", logs: [] });
-  expect(await receiptOf(rpc, hash, 60_000)).toMatchObject({ status: "success" });
-  expect(await receiptOf(answering(null), hash, 0)).toBeNull();
+  expect(await waitForReceipt(rpc, hash, 60_000)).toMatchObject({ status: "success" });
+  expect(await waitForReceipt(answering(null), hash, 0)).toBeNull();
 });

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { ChangeError } from "../../../scripts/lib/failure.ts";
-import { identityOf } from "../../../scripts/lib/identity.ts";
+import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import type { Faults } from "../../../scripts/local/clusterType.ts";
 import { requestChange, requestNotes } from "../../../scripts/local/control/client.ts";
 import { type Control, openControl } from "../../../scripts/local/control/server.ts";
@@ -27,7 +27,7 @@ const refusing: Changes = {
   close: () => undefined,
 };
 const noFaults: Faults = {
-  carryOut: () => Promise.reject(new ChangeError("unbreakable")),
+  execute: () => Promise.reject(new ChangeError("unbreakable")),
   notes: () => [],
 };
 
@@ -35,7 +35,7 @@ const noFaults: Faults = {
 async function place(isRunning: boolean): Promise<Layout> {
   const layout = layoutOf(temporaryFolder());
   await mkdir(layout.dataDir, { recursive: true });
-  const self = identityOf(process.pid);
+  const self = identifyProcess(process.pid);
   const record: ClusterRecord = {
     format: 2,
     nodes: [{ number: 1, wallet: null, leaving: false }],
@@ -69,7 +69,7 @@ test("a request is executed with its options, and its progress is forwarded", as
   const asked: unknown[] = [];
   await open(layout, {
     ...refusing,
-    async leave(number, { tell, timeoutMs, forget }) {
+    async leave(number, { onProgress: tell, timeoutMs, forget }) {
       asked.push({ number, timeoutMs, forget });
       tell?.("one");
       tell?.("two");
@@ -89,7 +89,7 @@ test("a fault is executed, and its result is forwarded", async () => {
   const asked: FaultRequest[] = [];
   await open(layout, refusing, {
     ...noFaults,
-    carryOut: async (request) => {
+    execute: async (request) => {
       asked.push(request);
       return "node2 killed";
     },
@@ -165,7 +165,7 @@ test("the server stops waiting for a change when the client disconnects", async 
   const left = Promise.withResolvers<void>();
   const { path } = await open(layout, {
     ...refusing,
-    join: ({ abandoned, tell }) => {
+    join: ({ abandoned, onProgress: tell }) => {
       abandoned?.addEventListener("abort", () => left.resolve());
       tell?.("begun");
       return left.promise.then(() => 4);
@@ -200,7 +200,7 @@ test("the error names the start command if no cluster runs", async () => {
   );
 
   const record = JSON.parse(await readFile(stopped.record, "utf8")) as ClusterRecord;
-  const orphan = { name: "node1", ...(identityOf(process.pid) ?? expect.fail()) };
+  const orphan = { name: "node1", ...(identifyProcess(process.pid) ?? expect.fail()) };
   await writeRecord(stopped.record, { ...record, processes: [orphan] });
   await expect(requestChange(stopped, joinRequest, () => undefined)).rejects.toThrow(
     /the starter of .* is gone, and 1 of its processes run still; `npx dstack-cluster stop/,

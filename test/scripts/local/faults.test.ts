@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { Faults } from "../../../scripts/local/clusterType.ts";
 import { clonedMark, createFaults } from "../../../scripts/local/control/faults.ts";
-import type { Levers } from "../../../scripts/local/control/injectors.ts";
+import type { FaultInjection } from "../../../scripts/local/control/injectors.ts";
 import { urlOf } from "../commands/fault/observations.ts";
 
 type Struck = Parameters<typeof createFaults>[0];
@@ -14,7 +14,7 @@ type Place = {
 };
 
 /** node2 has left; node3 is down. */
-function place(levers: Levers | null = null): Place {
+function place(levers: FaultInjection | null = null): Place {
   const done: string[] = [];
   const reported: string[] = [];
   const noting =
@@ -63,7 +63,7 @@ test.for([
   ["start", 3, "restart 2", "node3 started"],
 ] as const)("the fault %s is applied to node %i", async ([act, number, wanted, said]) => {
   const { faults, done, reported } = place();
-  expect(await faults.carryOut({ kind: "node-fault", act, number })).toBe(said);
+  expect(await faults.execute({ kind: "node-fault", act, number })).toBe(said);
   expect(done).toEqual([wanted]);
   expect(reported).toEqual([`fault      ${said}`]);
 });
@@ -75,7 +75,7 @@ test.for([
   ["start-agents", "start agents"],
 ] as const)("the fault %s is applied to the cluster", async ([act, wanted]) => {
   const { faults, done } = place();
-  await faults.carryOut({ kind: "part-fault", act });
+  await faults.execute({ kind: "part-fault", act });
   expect(done).toEqual([wanted]);
 });
 
@@ -84,7 +84,7 @@ test.for([
   ["kill", 5, "node5 is unknown; expected one of"],
 ] as const)("the fault %s on node %i is rejected", async ([act, number, reason]) => {
   const { faults, done, reported } = place();
-  await expect(faults.carryOut({ kind: "node-fault", act, number })).rejects.toThrow(reason);
+  await expect(faults.execute({ kind: "node-fault", act, number })).rejects.toThrow(reason);
   expect([...done, ...reported]).toEqual([]);
 });
 
@@ -93,11 +93,11 @@ test.for([
   ["start", 1, "node1 runs already"],
 ] as const)("the fault %s on node %i changes nothing", async ([act, number, said]) => {
   const { faults, done } = place();
-  expect(await faults.carryOut({ kind: "node-fault", act, number })).toBe(said);
+  expect(await faults.execute({ kind: "node-fault", act, number })).toBe(said);
   expect(done).toEqual([]);
 });
 
-function notingLevers(pulled: unknown[]): Levers {
+function notingLevers(pulled: unknown[]): FaultInjection {
   return {
     async pull(request) {
       pulled.push(request);
@@ -113,10 +113,10 @@ test("network faults are applied and cleared, only on existing nodes", async () 
   const pulled: unknown[] = [];
   const { faults } = place(notingLevers(pulled));
   const partition = { kind: "partition", numbers: [1, 3], oneWay: false } as const;
-  expect(await faults.carryOut(partition)).toBe("pulled");
-  await faults.carryOut({ kind: "part-fault", act: "let-go" });
+  expect(await faults.execute(partition)).toBe("pulled");
+  await faults.execute({ kind: "part-fault", act: "let-go" });
   expect(pulled).toEqual([partition, "let go"]);
-  await expect(faults.carryOut({ ...partition, numbers: [2] })).rejects.toThrow("node2 is");
+  await expect(faults.execute({ ...partition, numbers: [2] })).rejects.toThrow("node2 is");
   expect(faults.notes()).toEqual([{ number: 4, text: "clock +1h", hampers: false }]);
 });
 
@@ -128,21 +128,21 @@ test.for([
   "the fault %j names `start --faults` if fault injection is disabled",
   async (request) => {
     const { faults } = place();
-    await expect(faults.carryOut(request)).rejects.toThrow(
+    await expect(faults.execute(request)).rejects.toThrow(
       "start it by `npx dstack-cluster start --faults`",
     );
-    await faults.carryOut({ kind: "part-fault", act: "let-go" });
+    await faults.execute({ kind: "part-fault", act: "let-go" });
   },
 );
 
 test("a clone is started only once, listed with its node, and stopped", async () => {
   const { faults, done } = place(notingLevers([]));
   const clone = { kind: "node-fault", act: "clone", number: 1 } as const;
-  await faults.carryOut(clone);
+  await faults.execute(clone);
   expect(faults.notes()).toContainEqual({ number: 1, ...clonedMark });
-  await expect(faults.carryOut(clone)).rejects.toThrow("node1-clone runs already");
+  await expect(faults.execute(clone)).rejects.toThrow("node1-clone runs already");
   const end = { ...clone, act: "end-clone" } as const;
-  expect(await faults.carryOut(end)).toBe("node1-clone ended");
-  expect(await faults.carryOut(end)).toBe("node1-clone has ended by itself");
+  expect(await faults.execute(end)).toBe("node1-clone ended");
+  expect(await faults.execute(end)).toBe("node1-clone has ended by itself");
   expect(done).toEqual(["start node1-clone", "SIGKILL node1-clone"]);
 });

@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { prepare } from "../../../scripts/local/context.ts";
-import { blocksMs, startingText, waitUntilServing } from "../../../scripts/local/nodes.ts";
+import { blockDelayMs, describeStarting, waitUntilServing } from "../../../scripts/local/nodes.ts";
 import { findBasePort, host, nodePortsOf } from "../../../scripts/target/ports.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
@@ -36,16 +36,16 @@ test.each([
   ["the node is starting: it waits for its chain", "is starting, and waits for its chain"],
   ["the disk is full", "the disk is full"],
 ])("a slow start reports the reason %j as %j", (reason, told) => {
-  expect(startingText(reason)).toBe(told);
+  expect(describeStarting(reason)).toBe(told);
 });
 
 test("the start's timeout grows with the number of confirmations", async () => {
   const cluster = await clusterOf([]);
   const slow = (CONFIRMATIONS: string) => {
     const record = () => ({ ...cluster.record(), blockTimeSeconds: 12 });
-    return blocksMs({ record, nodeEnvironment: { CONFIRMATIONS } });
+    return blockDelayMs({ record, nodeEnvironment: { CONFIRMATIONS } });
   };
-  expect(blocksMs(cluster)).toBe(0);
+  expect(blockDelayMs(cluster)).toBe(0);
   expect(slow("12") - slow("1")).toBe(11 * 12_000);
   expect(slow("many")).toBe(slow("1"));
 });

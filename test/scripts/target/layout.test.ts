@@ -7,7 +7,7 @@ import {
   guestSocket,
   layoutOf,
   makeSocketDir,
-  removeFarSockets,
+  removeTemporarySockets,
 } from "../../../scripts/target/layout.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
@@ -26,7 +26,7 @@ test("sockets of a deeply nested data directory are placed elsewhere, and remove
   }
   expect(statSync(socketDir).mode & 0o777).toBe(0o700);
 
-  removeFarSockets(socketDir);
+  removeTemporarySockets(socketDir);
   expect(existsSync(socketDir)).toBe(false);
 });
 
@@ -34,7 +34,7 @@ test("socket clean-up removes no other folder", async () => {
   const dataDir = temporaryFolder();
   const near = join(dataDir, "sockets");
   await mkdir(near);
-  removeFarSockets(near);
-  removeFarSockets(dataDir);
+  removeTemporarySockets(near);
+  removeTemporarySockets(dataDir);
   expect(existsSync(near)).toBe(true);
 });

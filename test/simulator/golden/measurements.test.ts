@@ -1,7 +1,7 @@
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import { describe, expect } from "vitest";
 import { createApp } from "../../../simulator/src/app.ts";
-import { createInstance, instanceIdOf } from "../../../simulator/src/instance.ts";
+import { computeInstanceId, createInstance } from "../../../simulator/src/instance.ts";
 import {
   aggregatedMeasurement,
   systemMeasurement,
@@ -83,7 +83,7 @@ describe("measurements recorded elsewhere", () => {
         const { instanceId } = await createInstance(await createApp(settings({ appCompose })), "a");
         expect(bytesToHex(instanceId)).toBe(expected);
       } else {
-        expect(bytesToHex(instanceIdOf(hexToBytes(seed), hexToBytes(app_id)))).toBe(expected);
+        expect(bytesToHex(computeInstanceId(hexToBytes(seed), hexToBytes(app_id)))).toBe(expected);
       }
     }
   });

@@ -5,7 +5,7 @@ import { bytesToHex } from "@noble/hashes/utils";
 import { DstackClient } from "@phala/dstack-sdk";
 import { describe, expect, test, vi } from "vitest";
 import { parseCommandLine } from "../../../simulator/src/cli.ts";
-import { inventedImage, parseBootLog } from "../../../simulator/src/measurement/osImage.ts";
+import { createFakeImage, parseBootLog } from "../../../simulator/src/measurement/osImage.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { running } from "../support.ts";
 
@@ -44,7 +44,7 @@ describe("a boot log", () => {
 
 describe("an image", () => {
   test("has fixed measurements under the default name", () => {
-    const { osImageHash, mrtd } = inventedImage("simulator");
+    const { osImageHash, mrtd } = createFakeImage("simulator");
     // Computed with Python's hashlib.
     expect(bytesToHex(osImageHash)).toBe(
       "70a5a7dca82b95947a241d8b36a5c7441aa3860088386783b0a0ed1a2da8ebd7",

@@ -1,11 +1,11 @@
 import { createHash, createPublicKey, verify } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { createApp } from "../../../simulator/src/app.ts";
-import { evidenceOver } from "../../../simulator/src/evidence.ts";
+import { createEvidence } from "../../../simulator/src/evidence.ts";
 import {
+  computeInstanceId,
   createInstance,
   type Instance,
-  instanceIdOf,
   tdReport,
 } from "../../../simulator/src/instance.ts";
 import { aggregatedMeasurement } from "../../../simulator/src/measurement/aggregate.ts";
@@ -19,7 +19,7 @@ async function instance(name = "node1"): Promise<Instance> {
 }
 
 async function quoted(): Promise<Buffer> {
-  return Buffer.from(evidenceOver(await instance(), reportData).quote);
+  return Buffer.from(createEvidence(await instance(), reportData).quote);
 }
 
 function isSigned(message: Buffer, signature: Buffer, point: Buffer): boolean {
@@ -61,7 +61,7 @@ describe("a quote", () => {
   test("holds the registers to which the event log replays", async () => {
     const node = await instance();
     node.events.push(runtimeEvent("greeting", reportData));
-    const bytes = Buffer.from(evidenceOver(node, reportData).quote);
+    const bytes = Buffer.from(createEvidence(node, reportData).quote);
     const registers = [376, 424, 472, 520].map((at) => bytes.subarray(at, at + 48).toString("hex"));
     expect(registers).toEqual([0, 1, 2, 3].map((imr) => replayed(node.events, imr)));
   });
@@ -124,7 +124,7 @@ describe("instances of one app", () => {
     expect(Buffer.from(instanceId).toString("hex")).toBe(
       "739ff000c801addbfbc48c6c6943f1de1b45e21a",
     );
-    expect(instanceIdOf(new Uint8Array(20), new Uint8Array(20))).toHaveLength(20);
+    expect(computeInstanceId(new Uint8Array(20), new Uint8Array(20))).toHaveLength(20);
   });
 
   test("have no id if the compose file disables it", async () => {

@@ -1,22 +1,22 @@
 /** Read-only calls of contracts other than the cluster's, such as wallets. */
 import type { CallContract } from "../../walletSignature.ts";
-import { agree } from "../endpoints/agree.ts";
-import { type Endpoint, kindOf } from "../endpoints/rpc.ts";
+import { readWithQuorum } from "../endpoints/agree.ts";
+import { classifyError, type Endpoint } from "../endpoints/rpc.ts";
 
-/** A stranger chooses the contract, and endpoints charge for its work. */
+/** An unauthenticated client chooses the contract, and endpoints charge for its work. */
 const gasMax = 2_000_000;
 
-/** The calls throw by their promise: ChainError, if fewer than `quorum` endpoints give the same answer. */
-export function contractCaller(endpoints: readonly Endpoint[], quorum: number): CallContract {
+/** The calls reject with ChainError, if fewer than `quorum` endpoints give the same response. */
+export function createContractCaller(endpoints: readonly Endpoint[], quorum: number): CallContract {
   return (to, data) =>
-    agree(endpoints, quorum, {
-      ask: (endpoint) =>
+    readWithQuorum(endpoints, quorum, {
+      query: (endpoint) =>
         endpoint
           .call("eth_call", [{ to, data, gas: `0x${gasMax.toString(16)}` }, "latest"])
           .then(String, (error: unknown) => {
-            if (kindOf(error) === "answer") return null;
+            if (classifyError(error) === "answer") return null;
             throw error;
           }),
-      keyOf: String,
+      toKey: String,
     });
 }

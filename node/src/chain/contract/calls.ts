@@ -1,9 +1,12 @@
-/** The contract's functions that a node calls, in the runtime's terms. */
+/**
+ * The contract's functions that a node calls: NFT registration, votes of no confidence, membership changes and
+ * checkpoints.
+ */
 import * as AbiFunction from "ox/AbiFunction";
 import type { KeyProof } from "../../runtime/attestation.ts";
 import type { Chain } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
-import { checkpointWords } from "../signed/checkpointTypedData.ts";
+import { toContractCheckpoint } from "../signed/checkpointTypedData.ts";
 import { packSignatures } from "../signed/signatures.ts";
 import type { ContractCall } from "../wallet/transactions.ts";
 
@@ -138,14 +141,14 @@ function checkpointCalls(send: Send): CheckpointCalls {
   return {
     anchor({ checkpoint, signatures }) {
       const { signerBitmap, blob } = packSignatures(signatures);
-      const certificate = [checkpointWords(checkpoint), signerBitmap, blob] as const;
+      const certificate = [toContractCheckpoint(checkpoint), signerBitmap, blob] as const;
       return send({ name: "anchor", data: AbiFunction.encodeData(functions.anchor, certificate) });
     },
     reportEquivocation([a, b]) {
       const data = AbiFunction.encodeData(functions.reportEquivocation, [
-        checkpointWords(a.checkpoint),
+        toContractCheckpoint(a.checkpoint),
         hex(a.signature),
-        checkpointWords(b.checkpoint),
+        toContractCheckpoint(b.checkpoint),
         hex(b.signature),
       ]);
       return send({ name: "reportEquivocation", data });

@@ -1,6 +1,6 @@
-/** Whether a mandate is confirmed: it has enough blocks that the chain is not expected to take it back. */
+/** Whether a mandate is confirmed: it has enough blocks that the chain is not expected to revert it. */
 import type { Log } from "../../runtime/ports.ts";
-import { agree } from "../endpoints/agree.ts";
+import { readWithQuorum } from "../endpoints/agree.ts";
 import { type Endpoint, RpcRefusal } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
 import { type ContractReader, mandateKey, type Snapshot } from "./contractReader.ts";
@@ -14,22 +14,24 @@ export type ConfirmationOptions = {
   readonly log: Log;
 };
 
-/** An endpoint's answer about one block, and whether that confirms the mandate at that block. */
-type Judged = { readonly snapshot: Snapshot; readonly confirmed: Promise<boolean> };
+/** An endpoint's response about one block, and whether that confirms the mandate at that block. */
+type CachedCheck = { readonly snapshot: Snapshot; readonly confirmed: Promise<boolean> };
 
 /**
- * Returns a function that takes a `mandateKey`. It tells whether a quorum of the endpoints report that the
- * contract already had this mandate `confirmations - 1` blocks ago. It never fails: if too few endpoints can
- * answer, the mandate is not confirmed.
+ * Returns a function that takes a `mandateKey`. It tells whether a quorum of the endpoints report that the contract
+ * already had this mandate `confirmations - 1` blocks ago. It never fails: if too few endpoints can respond, the
+ * mandate is not confirmed.
  *
- * Each endpoint counts from its own newest block, which may differ from the others'. So this is not part of
- * the answers that must be equal for a view. Otherwise two honest endpoints one block apart would disagree
- * whenever a mandate becomes confirmed.
+ * Each endpoint counts from its own newest block, which may differ from the others'. So this is not part of the
+ * responses that must be equal for a view. Otherwise two honest endpoints one block apart would disagree whenever a
+ * mandate becomes confirmed.
  */
-export function confirmation(options: ConfirmationOptions): (key: string) => Promise<boolean> {
+export function createConfirmationCheck(
+  options: ConfirmationOptions,
+): (key: string) => Promise<boolean> {
   const { endpoints, quorum, readerOf, confirmations } = options;
-  const noteUnable = unableEndpoints(options);
-  const judged = new Map<Endpoint, Judged>();
+  const reportUnable = createUnableReporter(options);
+  const lastChecks = new Map<Endpoint, CachedCheck>();
 
   async function isConfirmed(key: string): Promise<boolean> {
     if (confirmations === 1) return true;
@@ -41,12 +43,12 @@ export function confirmation(options: ConfirmationOptions): (key: string) => Pro
     // Reads may overlap, so an endpoint may show another mandate by now.
     if (showing.size < quorum) return false;
     try {
-      return await agree([...showing.keys()], quorum, {
-        ask: async (endpoint) => {
+      return await readWithQuorum([...showing.keys()], quorum, {
+        query: async (endpoint) => {
           const latest = showing.get(endpoint);
-          return latest !== undefined && (await judge(endpoint, latest));
+          return latest !== undefined && (await checkEndpoint(endpoint, latest));
         },
-        keyOf: String,
+        toKey: String,
       });
     } catch (error) {
       if (error instanceof ChainError) return false;
@@ -54,23 +56,23 @@ export function confirmation(options: ConfirmationOptions): (key: string) => Pro
     }
   }
 
-  function judge(endpoint: Endpoint, snapshot: Snapshot): Promise<boolean> {
-    const before = judged.get(endpoint);
+  function checkEndpoint(endpoint: Endpoint, snapshot: Snapshot): Promise<boolean> {
+    const before = lastChecks.get(endpoint);
     if (before?.snapshot === snapshot) return before.confirmed;
-    const confirmed = decide(before, snapshot, () => wasShown(endpoint, snapshot));
-    judged.set(endpoint, { snapshot, confirmed });
+    const confirmed = decide(before, snapshot, () => hadMandateEarlier(endpoint, snapshot));
+    lastChecks.set(endpoint, { snapshot, confirmed });
     return confirmed;
   }
 
-  async function wasShown(endpoint: Endpoint, { shown }: Snapshot): Promise<boolean> {
+  async function hadMandateEarlier(endpoint: Endpoint, { shown }: Snapshot): Promise<boolean> {
     const number = shown.block.number - BigInt(confirmations - 1);
     if (number < 0n) return false;
     try {
-      const key = await readerOf(endpoint).mandateAt(number);
-      noteUnable(endpoint, null);
+      const key = await readerOf(endpoint).readMandateAt(number);
+      reportUnable(endpoint, null);
       return key === mandateKey(shown.view);
     } catch (error) {
-      if (error instanceof RpcRefusal) noteUnable(endpoint, error.message);
+      if (error instanceof RpcRefusal) reportUnable(endpoint, error.message);
       throw error;
     }
   }
@@ -80,21 +82,23 @@ export function confirmation(options: ConfirmationOptions): (key: string) => Pro
 
 /** If the previous block is known, no call is needed. Any other block may be on another branch. */
 function decide(
-  before: Judged | undefined,
+  before: CachedCheck | undefined,
   { shown, parentHash }: Snapshot,
-  ask: () => Promise<boolean>,
+  query: () => Promise<boolean>,
 ): Promise<boolean> {
-  if (before?.snapshot.shown.block.hash !== parentHash) return ask();
+  if (before?.snapshot.shown.block.hash !== parentHash) return query();
   const beganHere = mandateKey(before.snapshot.shown.view) !== mandateKey(shown.view);
   if (beganHere) return Promise.resolve(false);
   return before.confirmed.then(
-    (already) => already || ask(),
-    () => ask(),
+    (already) => already || query(),
+    () => query(),
   );
 }
 
-/** Returns a function that logs once when an endpoint cannot answer for old blocks. A null reason means that it can. */
-function unableEndpoints({ log, confirmations }: ConfirmationOptions) {
+/**
+ * Returns a function that logs once when an endpoint cannot respond for old blocks. A null reason means that it can.
+ */
+function createUnableReporter({ log, confirmations }: ConfirmationOptions) {
   const unable = new Set<Endpoint>();
   return (endpoint: Endpoint, reason: string | null): void => {
     if (reason === null) {
@@ -103,7 +107,7 @@ function unableEndpoints({ log, confirmations }: ConfirmationOptions) {
     }
     if (unable.has(endpoint)) return;
     unable.add(endpoint);
-    const sentence = "the endpoint cannot say what the contract showed some blocks ago";
-    log.warn({ endpoint: endpoint.name, reason, confirmations }, sentence);
+    const message = "the endpoint cannot read the contract's state at earlier blocks";
+    log.warn({ endpoint: endpoint.name, reason, confirmations }, message);
   };
 }

@@ -17,21 +17,21 @@ import {
 import { createRoster } from "../../consensus/state/roster.ts";
 import type { Block, ChainView, MemberRecord } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
-import { againAfterMs } from "../endpoints/machines.ts";
-import { answerAs, type Endpoint, hexCount } from "../endpoints/rpc.ts";
+import { lagRetryDelaysMs } from "../endpoints/machines.ts";
+import { type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
-import { hexSchema, viewCalls } from "./viewCalls.ts";
+import { createViewCalls, hexSchema } from "./viewCalls.ts";
 import { readWorkloads, workloadsContract } from "./workloads.ts";
 
 /** Everything except whether the mandate is confirmed, which one block cannot show (confirmation.ts). */
-export type ShownView = Omit<ContractView, "confirmed">;
-export type Shown = Omit<ChainView, "view"> & { readonly view: ShownView };
+export type UnconfirmedView = Omit<ContractView, "confirmed">;
+export type ContractState = Omit<ChainView, "view"> & { readonly view: UnconfirmedView };
 
 export type Snapshot = {
-  readonly shown: Shown;
+  readonly shown: ContractState;
   /** Hash of the previous block, 0x-hex. */
   readonly parentHash: string;
-  /** The contract's whole answer as text, without the block: equal texts mean equal answers. */
+  /** The contract's whole state as text, without the block: equal texts mean equal states. */
   readonly text: string;
 };
 
@@ -41,12 +41,12 @@ export type ContractReader = {
   /** The last snapshot; null before the first one. */
   readonly latest: () => Snapshot | null;
   /** The `mandateKey` at that block. Fails where the contract is not deployed yet. */
-  readonly mandateAt: (number: bigint) => Promise<string>;
+  readonly readMandateAt: (number: bigint) => Promise<string>;
   /** A wallet's registration and token, at the block of `snapshot`. */
-  readonly nodeOf: (wallet: MemberId, at: Block) => Promise<NodeAnswer>;
+  readonly readNode: (wallet: MemberId, at: Block) => Promise<NodeRecord>;
 };
 
-export type NodeAnswer = {
+export type NodeRecord = {
   readonly standing: (typeof standings)[number];
   /** The token with which it is or was last registered; 0 if none. */
   readonly registeredToken: bigint;
@@ -66,7 +66,7 @@ const tokenForFunction = AbiFunction.fromAbi(membershipAbi, "tokenFor");
 
 type Cluster = ReturnType<typeof decodeCluster>;
 type ListedMember = Cluster["members"][number];
-type ContractAnswers = {
+type ContractResults = {
   readonly cluster: Cluster;
   readonly pending: readonly ListedMember[];
   readonly anchor: Anchor | null;
@@ -81,42 +81,44 @@ const headerSchema = z.object({
 type Header = z.output<typeof headerSchema>;
 
 /** Every method throws ChainError chain.unreachable, or RpcRefusal. */
-export function contractReader(
+export function createContractReader(
   endpoint: Endpoint,
   contract: string,
   digest: Digest,
 ): ContractReader {
-  const { callAt, decoded } = viewCalls(endpoint, contract);
+  const { callAt, decoded } = createViewCalls(endpoint, contract);
   let last: Snapshot | null = null;
 
   async function snapshot(): Promise<Snapshot> {
     const header = await readNewestHeader(endpoint, last?.shown.block.number ?? 0n);
     if (last?.shown.block.hash === header.hash) return last;
-    const block = blockOf(header);
+    const block = toBlock(header);
     const at = { blockHash: block.hash };
     const [cluster, pending, anchor, owner, workloads] = await Promise.all([
       callAt(clusterFunction, [], at).then((data) => decoded(() => decodeCluster(data))),
       callAt(pendingFunction, [], at).then((data) => decoded(() => decodePending(data))),
       callAt(anchorFunction, [], at).then((data) => decoded(() => decodeAnchor(data))),
       callAt(ownerFunction, [], at).then((data) => decoded(() => decodeOwner(data))),
-      readWorkloads(viewCalls(endpoint, workloadsContract), contract, at),
+      readWorkloads(createViewCalls(endpoint, workloadsContract), contract, at),
     ]);
-    const answers = [cluster, pending, anchor, owner, workloads];
-    const text = JSON.stringify(answers, (_, value: unknown) =>
+    const results = [cluster, pending, anchor, owner, workloads];
+    const text = JSON.stringify(results, (_, value: unknown) =>
       typeof value === "bigint" ? value.toString() : value,
     );
-    const shown = decoded(() => shownOf({ cluster, pending, anchor }, digest));
-    last = { shown: { ...shown, owner, workloads, block }, parentHash: header.parentHash, text };
+    const state = decoded(() => toContractState({ cluster, pending, anchor }, digest));
+    last = { shown: { ...state, owner, workloads, block }, parentHash: header.parentHash, text };
     return last;
   }
 
-  async function mandateAt(number: bigint): Promise<string> {
-    const data = await callAt(clusterFunction, [], tagOf(number));
+  async function readMandateAt(number: bigint): Promise<string> {
+    const data = await callAt(clusterFunction, [], toBlockTag(number));
     const cluster = decoded(() => decodeCluster(data));
-    return decoded(() => mandateKey(shownOf({ cluster, pending: [], anchor: null }, digest).view));
+    return decoded(() =>
+      mandateKey(toContractState({ cluster, pending: [], anchor: null }, digest).view),
+    );
   }
 
-  async function nodeOf(wallet: MemberId, block: Block): Promise<NodeAnswer> {
+  async function readNode(wallet: MemberId, block: Block): Promise<NodeRecord> {
     const address = wallet as `0x${string}`;
     const at = { blockHash: block.hash };
     const [node, token] = await Promise.all([
@@ -126,15 +128,20 @@ export function contractReader(
     return decoded(() => {
       const { standing, tokenId } = AbiFunction.decodeResult(nodeOfFunction, node);
       const knownToken = AbiFunction.decodeResult(tokenForFunction, token);
-      return { standing: standingNamed(standing), registeredToken: tokenId, knownToken };
+      return { standing: parseStanding(standing), registeredToken: tokenId, knownToken };
     });
   }
 
-  return { snapshot, latest: () => last, mandateAt, nodeOf };
+  return { snapshot, latest: () => last, readMandateAt, readNode };
 }
 
 /** Identifies a mandate, with everything that is fixed during it. Two branches of a chain may differ in it. */
-export function mandateKey({ mandate: number, leader, beginnings, roster }: ShownView): string {
+export function mandateKey({
+  mandate: number,
+  leader,
+  beginnings,
+  roster,
+}: UnconfirmedView): string {
   return `${number} ${leader} ${beginnings.at(-1)} ${roster.hash}`;
 }
 
@@ -144,12 +151,12 @@ export function mandateKey({ mandate: number, leader, beginnings, roster }: Show
  */
 export async function readBlock(endpoint: Endpoint, number: bigint): Promise<Block | null> {
   const header = await readHeader(endpoint, number);
-  return header === null ? null : blockOf(header);
+  return header === null ? null : toBlock(header);
 }
 
 /** @throws ChainError chain.unreachable, RpcRefusal */
 export async function readNewestBlock(endpoint: Endpoint): Promise<Block> {
-  return blockOf(await readNewestHeader(endpoint, 0n));
+  return toBlock(await readNewestHeader(endpoint, 0n));
 }
 
 /**
@@ -158,7 +165,7 @@ export async function readNewestBlock(endpoint: Endpoint): Promise<Block> {
  */
 async function readNewestHeader(endpoint: Endpoint, known: bigint): Promise<Header> {
   let header = await readHeader(endpoint, "latest");
-  for (const ms of againAfterMs) {
+  for (const ms of lagRetryDelaysMs) {
     if (header === null || header.number >= known) break;
     await pause(ms);
     header = await readHeader(endpoint, "latest");
@@ -169,15 +176,15 @@ async function readNewestHeader(endpoint: Endpoint, known: bigint): Promise<Head
 
 async function readHeader(endpoint: Endpoint, at: bigint | "latest"): Promise<Header | null> {
   const method = "eth_getBlockByNumber";
-  const answer = await endpoint.call(method, [at === "latest" ? at : tagOf(at), false]);
-  return answerAs(headerSchema.nullable(), answer, method);
+  const response = await endpoint.call(method, [at === "latest" ? at : toBlockTag(at), false]);
+  return parseResult(headerSchema.nullable(), response, method);
 }
 
-function blockOf({ number, hash, timestamp }: Header): Block {
+function toBlock({ number, hash, timestamp }: Header): Block {
   return { number, hash, timestampMs: timestamp * 1_000 };
 }
 
-export function tagOf(number: bigint): string {
+export function toBlockTag(number: bigint): string {
   return `0x${number.toString(16)}`;
 }
 
@@ -194,9 +201,9 @@ function decodeAnchor(data: `0x${string}`): Anchor | null {
   const { beginning, index, logRoot } = AbiFunction.decodeResult(anchorFunction, data);
   if (index === 0n) return null;
   return {
-    beginning: hashOf(beginning),
+    beginning: parseHash(beginning),
     index: exactNumber(index),
-    logRoot: hashOf(logRoot),
+    logRoot: parseHash(logRoot),
   };
 }
 
@@ -204,25 +211,25 @@ function decodeOwner(data: `0x${string}`): string {
   return AbiFunction.decodeResult(ownerFunction, data).toLowerCase();
 }
 
-function shownOf(
-  { cluster, anchor, ...listed }: ContractAnswers,
+function toContractState(
+  { cluster, anchor, ...listed }: ContractResults,
   digest: Digest,
-): Omit<Shown, "owner" | "workloads" | "block"> {
-  const members = cluster.members.map(recordOf);
-  const pending = listed.pending.map(recordOf);
+): Omit<ContractState, "owner" | "workloads" | "block"> {
+  const members = cluster.members.map(toMemberRecord);
+  const pending = listed.pending.map(toMemberRecord);
   const leader = members.find(({ slot }) => slot === cluster.leader);
   const started = cluster.mandate > 0n;
   if (started && leader === undefined) throw new Error("its leader is not among its members");
-  // Even if the answer is made up, nobody may count twice.
+  // Even if the response is made up, nobody may count twice.
   const wallets = new Set(members.map(({ id }) => id));
   if (wallets.size < members.length) throw new Error("it lists a wallet in two slots");
-  const view: ShownView = {
+  const view: UnconfirmedView = {
     mandate: mandate(exactNumber(cluster.mandate)),
     leader: started ? (leader?.id ?? null) : null,
     roster: createRoster(members, digest),
     genesisSize: cluster.genesisSize,
     coldMandate: mandate(exactNumber(cluster.coldMandate)),
-    beginnings: cluster.beginnings.map(hashOf),
+    beginnings: cluster.beginnings.map(parseHash),
     revoked: members.filter(({ revoked }) => revoked).map(({ id }) => id),
     departing: members.filter(({ departing }) => departing).map(({ id }) => id),
     pending: createRoster(pending, digest).members,
@@ -231,13 +238,13 @@ function shownOf(
   return { view, members, pending };
 }
 
-function recordOf(member: ListedMember): MemberRecord {
+function toMemberRecord(member: ListedMember): MemberRecord {
   return {
     slot: member.slot,
     tokenId: member.tokenId,
     id: memberId(member.wallet.toLowerCase()),
     instanceId: member.instanceId.slice(2).toLowerCase(),
-    bootKey: bootKeyOf(member.bootKey),
+    bootKey: parseBootKey(member.bootKey),
     endpoint: member.endpoint,
     peerEndpoint: member.peerEndpoint,
     revoked: member.revoked,
@@ -245,17 +252,17 @@ function recordOf(member: ListedMember): MemberRecord {
   };
 }
 
-function standingNamed(position: number): NodeAnswer["standing"] {
+function parseStanding(position: number): NodeRecord["standing"] {
   const name = standings[position];
   if (name === undefined) throw new Error(`there is no standing ${position}`);
   return name;
 }
 
-function hashOf(word: string): Hash {
+function parseHash(word: string): Hash {
   return hash(word.slice(2).toLowerCase());
 }
 
-function bootKeyOf(word: string): BootKey {
+function parseBootKey(word: string): BootKey {
   return bootKey(word.slice(2).toLowerCase());
 }
 

@@ -2,13 +2,13 @@
 
 import { retry } from "../../runtime/lib/retry.ts";
 import type { Log } from "../../runtime/ports.ts";
-import { agree } from "../endpoints/agree.ts";
-import { answerAs, type Endpoint, hexCount, hexText } from "../endpoints/rpc.ts";
+import { readWithQuorum } from "../endpoints/agree.ts";
+import { type Endpoint, hexCount, hexText, parseResult } from "../endpoints/rpc.ts";
 import { ChainError, unreachable } from "../errors.ts";
 import type { ContractReader } from "./contractReader.ts";
-import { type Identified, identifyContract, wrongContract } from "./version.ts";
+import { type ContractIdentity, identifyContract, wrongContract } from "./version.ts";
 
-export type Identification = {
+export type IdentifyOptions = {
   readonly endpoints: readonly Endpoint[];
   readonly quorum: number;
   readonly contract: string;
@@ -18,23 +18,23 @@ export type Identification = {
   readonly signal?: AbortSignal | undefined;
 };
 
-type Found = { readonly chainId: number; readonly identified: Identified };
+type ChainIdentity = { readonly chainId: number; readonly identified: ContractIdentity };
 
 /**
- * Retries until a quorum of endpoints answers, finds code at the contract's address, and agrees.
+ * Retries until a quorum of endpoints responds, finds code at the contract's address, and agrees.
  *
  * @throws ChainError chain.wrongContract; the signal's reason, once it is aborted
  */
 export async function identifyChain(
-  identification: Identification,
+  options: IdentifyOptions,
 ): Promise<{ readonly chainId: number; readonly contractVersion: number }> {
-  const { endpoints, quorum, contract, log, onWaiting, signal } = identification;
+  const { endpoints, quorum, contract, log, onWaiting, signal } = options;
   let lastReason = "";
   const found = await retry(
     () =>
-      agree(endpoints, quorum, {
-        ask: (endpoint) => lookUp(endpoint, identification),
-        keyOf: ({ chainId, identified }) => `${chainId} ${Object.values(identified).join()}`,
+      readWithQuorum(endpoints, quorum, {
+        query: (endpoint) => fetchIdentity(endpoint, options),
+        toKey: ({ chainId, identified }) => `${chainId} ${Object.values(identified).join()}`,
       }),
     {
       signal,
@@ -51,14 +51,17 @@ export async function identifyChain(
   throw wrongContract(contract, `on chain ${chainId}, ${identified.problem}`);
 }
 
-async function lookUp(endpoint: Endpoint, { contract, readerOf }: Identification): Promise<Found> {
+async function fetchIdentity(
+  endpoint: Endpoint,
+  { contract, readerOf }: IdentifyOptions,
+): Promise<ChainIdentity> {
   const [id, code] = await Promise.all([
     endpoint.call("eth_chainId", []),
     endpoint.call("eth_getCode", [contract, "latest"]),
   ]);
-  const chainId = Number(answerAs(hexCount, id, "eth_chainId"));
-  if (answerAs(hexText, code, "eth_getCode") === "0x") {
-    // Endpoints that are still syncing give this answer for every contract.
+  const chainId = Number(parseResult(hexCount, id, "eth_chainId"));
+  if (parseResult(hexText, code, "eth_getCode") === "0x") {
+    // Endpoints that are still syncing give this response for every contract.
     const causes = "it is behind, or CONTRACT_ADDRESS is on another chain";
     throw unreachable(`${endpoint.name} has no code at ${contract} on chain ${chainId}: ${causes}`);
   }

@@ -1,8 +1,7 @@
 /**
- * How mandates began, and who voted for that. It is read from the contract's events, only to be
- * shown to people.
+ * How mandates began, and who voted for that. It is read from the contract's events, only to be shown to people.
  *
- * Nothing depends on it, so the answer of a single endpoint is enough.
+ * Nothing depends on it, so the response of a single endpoint is enough.
  */
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
@@ -10,7 +9,7 @@ import { z } from "zod";
 import type { MandateEvent, ReadMandates } from "../../runtime/contract/mandates.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
-import { answerAs, hexCount } from "../endpoints/rpc.ts";
+import { hexCount, parseResult } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
 import { hexSchema } from "./viewCalls.ts";
 
@@ -34,32 +33,32 @@ const logsSchema = z.array(
     transactionHash: hexSchema,
   }),
 );
-type Logged = z.output<typeof logsSchema>[number];
+type EventLog = z.output<typeof logsSchema>[number];
 
 /** The returned function throws ChainError chain.unreachable, or RpcRefusal. */
-export function mandateReader(endpoints: Endpoints, contract: string): ReadMandates {
+export function createMandateReader(endpoints: Endpoints, contract: string): ReadMandates {
   return async (from, to) => {
     const topics = [[started, cast, memberRemoved]];
     const [fromBlock, toBlock] = [from, to].map((block) => `0x${block.toString(16)}`);
     const method = "eth_getLogs";
-    const answer = await endpoints.call(method, [
+    const response = await endpoints.call(method, [
       { address: contract, topics, fromBlock, toBlock },
     ]);
-    const logs = answerAs(logsSchema, answer, method);
-    const begun = logs.filter(({ topics: [event] }) => event === started);
-    return await Promise.all(begun.map((one) => describe(endpoints, contract, one, logs)));
+    const logs = parseResult(logsSchema, response, method);
+    const starts = logs.filter(({ topics: [event] }) => event === started);
+    return await Promise.all(starts.map((one) => describeMandate(endpoints, contract, one, logs)));
   };
 }
 
-async function describe(
+async function describeMandate(
   endpoints: Endpoints,
   contract: string,
-  { topics: [, mandate, leader], data, blockNumber, blockTimestamp, transactionHash }: Logged,
-  logs: readonly Logged[],
+  { topics: [, mandate, leader], data, blockNumber, blockTimestamp, transactionHash }: EventLog,
+  logs: readonly EventLog[],
 ): Promise<MandateEvent> {
   const reason = reasons[Number(data)] ?? "genesis";
   const timeMs = blockTimestamp == null ? null : blockTimestamp * 1_000;
-  const begun = {
+  const starts = {
     mandate,
     leader,
     reason,
@@ -68,7 +67,7 @@ async function describe(
     transaction: transactionHash,
     removed: findRemoved(logs, mandate),
   };
-  if (reason !== "no-confidence") return { ...begun, voters: [] };
+  if (reason !== "no-confidence") return { ...starts, voters: [] };
   // Single votes end a mandate in the transaction of the last one. Beside a certificate they decide nothing.
   const lastVote = logs.findLast(
     ({ topics: [event, votedOn], ...log }) =>
@@ -76,31 +75,31 @@ async function describe(
   );
   const voters =
     lastVote === undefined
-      ? await signersIn(endpoints, transactionHash)
-      : await votersUpTo(endpoints, contract, lastVote);
-  return { ...begun, voters };
+      ? await fetchSigners(endpoints, transactionHash)
+      : await fetchVoters(endpoints, contract, lastVote);
+  return { ...starts, voters };
 }
 
-function findRemoved(logs: readonly Logged[], mandate: number): MandateEvent["removed"] {
+function findRemoved(logs: readonly EventLog[], mandate: number): MandateEvent["removed"] {
   const removal = logs.find(({ topics }) => topics[0] === memberRemoved && topics[1] === mandate);
   if (removal === undefined) return null;
   const [, , slot, tokenId] = removal.topics;
-  return { slot, tokenId: BigInt(answerAs(hexCount, tokenId, "eth_getLogs")) };
+  return { slot, tokenId: BigInt(parseResult(hexCount, tokenId, "eth_getLogs")) };
 }
 
 /** The contract keeps the votes that were not withdrawn, however long ago they were cast. */
-async function votersUpTo(
+async function fetchVoters(
   endpoints: Endpoints,
   contract: string,
-  { topics: [, mandate, slot] }: Logged,
+  { topics: [, mandate, slot] }: EventLog,
 ): Promise<readonly number[]> {
   const call = { to: contract, data: AbiFunction.encodeData(votersOf, [BigInt(mandate)]) };
-  const answer = answerAs(
+  const response = parseResult(
     hexSchema,
     await endpoints.call("eth_call", [call, "latest"]),
     "eth_call",
   );
-  const voters = slotsIn(AbiFunction.decodeResult(votersOf, answer));
+  const voters = bitmapToSlots(AbiFunction.decodeResult(votersOf, response));
   if (!voters.includes(slot)) throw unreachable("the endpoint does not have the last vote yet");
   return voters;
 }
@@ -108,15 +107,15 @@ async function votersUpTo(
 const transactionSchema = z.object({ input: hexSchema }).nullable();
 
 /** No event names the signers of a certificate, but the call does. */
-async function signersIn(endpoints: Endpoints, hash: string): Promise<readonly number[]> {
+async function fetchSigners(endpoints: Endpoints, hash: string): Promise<readonly number[]> {
   const method = "eth_getTransactionByHash";
-  const found = answerAs(transactionSchema, await endpoints.call(method, [hash]), method);
+  const found = parseResult(transactionSchema, await endpoints.call(method, [hash]), method);
   if (found === null || !found.input.startsWith(AbiFunction.getSelector(certificate))) return [];
   const [, , , bitmap] = AbiFunction.decodeData(certificate, found.input);
-  return slotsIn(bitmap);
+  return bitmapToSlots(bitmap);
 }
 
-function slotsIn(bitmap: bigint): readonly number[] {
+function bitmapToSlots(bitmap: bigint): readonly number[] {
   return Array.from({ length: 256 }, (_, slot) => slot).filter(
     (slot) => ((bitmap >> BigInt(slot)) & 1n) === 1n,
   );

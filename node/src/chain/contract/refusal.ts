@@ -7,7 +7,7 @@ import { ChainError, reverted, revertText } from "../errors.ts";
  * @param name the contract's function
  * @returns ChainError chain.reverted when the contract refused, chain.refused when the endpoint did
  */
-export function refusalOf(name: string, error: unknown): ChainError {
+export function toChainError(name: string, error: unknown): ChainError {
   if (error instanceof ChainError) return error;
   if (!(error instanceof RpcRefusal)) throw error;
   if (error.revertData !== null) return reverted(name, revertText(error.revertData));

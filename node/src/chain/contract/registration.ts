@@ -4,6 +4,9 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import type { Registration } from "../../runtime/ports.ts";
 
 /** @param quote raw TDX quote, hex. The contract stores its keccak256 hash for auditors. */
-export function registrationOf(boot: Omit<Registration, "quoteHash">, quote: string): Registration {
+export function createRegistration(
+  boot: Omit<Registration, "quoteHash">,
+  quote: string,
+): Registration {
   return { ...boot, quoteHash: `0x${bytesToHex(keccak_256(hexToBytes(quote)))}` };
 }

@@ -2,12 +2,12 @@
  * Finds the names of tokens. The contract does not store them: a name is only in the event of the token's mint, which
  * may be millions of blocks old. The search uses the cheapest way that the endpoint allows:
  *
- * 1. One request for the logs of all blocks.
- * 2. If the endpoint limits the range, the newest blocks, because a token is usually minted just before it is used.
- * 3. A binary search for the block at which `totalMinted` reached the token's id. This needs old state.
- * 4. If old state is pruned, one range after the other, backwards, up to a limit for the life of the process.
+ * 1. One request for the logs of all blocks. 2. If the endpoint limits the range, the newest blocks, because a token is
+ * usually minted just before it is used. 3. A binary search for the block at which `totalMinted` reached the token's
+ * id. This needs old state. 4. If old state is pruned, one range after the other, backwards, up to a limit for the life
+ * of the process.
  *
- * Names are only shown to people, so the answer of a single endpoint is enough.
+ * Names are only shown to people, so the response of a single endpoint is enough.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import * as AbiEvent from "ox/AbiEvent";
@@ -17,9 +17,9 @@ import { z } from "zod";
 import type { FindTokenNames, TokenNameSearch } from "../../runtime/contract/nameLookup.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
-import { answerAs, hexCount } from "../endpoints/rpc.ts";
+import { hexCount, parseResult } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
-import { tagOf } from "./contractReader.ts";
+import { toBlockTag } from "./contractReader.ts";
 import { hexSchema } from "./viewCalls.ts";
 
 export type SearchLimits = {
@@ -52,14 +52,14 @@ type Search = TokenNameSearch & {
 };
 
 /** The returned function throws ChainError or RpcRefusal if the endpoints do not return even the newest logs. */
-export function tokenNameFinder(
+export function createTokenNameFinder(
   endpoints: Pick<Endpoints, "call">,
   contract: string,
   { pauseMs, scanRequestsMax }: SearchLimits = defaultLimits,
 ): FindTokenNames {
   const budget = { requests: scanRequestsMax };
-  return async (wanted) => {
-    const search = { ...wanted, endpoints, contract, pauseMs, missing: new Set(wanted.tokenIds) };
+  return async (request) => {
+    const search = { ...request, endpoints, contract, pauseMs, missing: new Set(request.tokenIds) };
     const hasReadAll = await succeeds(readMints(search, 0n, search.newestBlock));
     if (hasReadAll) return;
     const rangeSize = await readNewestMints(search);
@@ -76,11 +76,11 @@ async function readMints(search: Search, from: bigint, to: bigint): Promise<void
   const filter = {
     address: search.contract,
     topics: [minted],
-    fromBlock: tagOf(from > 0n ? from : 0n),
-    toBlock: tagOf(to),
+    fromBlock: toBlockTag(from > 0n ? from : 0n),
+    toBlock: toBlockTag(to),
   };
-  const answer = await search.endpoints.call("eth_getLogs", [filter]);
-  for (const { topics, data } of answerAs(logsSchema, answer, "eth_getLogs")) {
+  const response = await search.endpoints.call("eth_getLogs", [filter]);
+  for (const { topics, data } of parseResult(logsSchema, response, "eth_getLogs")) {
     const [name] = AbiParameters.decode([{ type: "string" }], data);
     search.onName(topics[1], name.slice(0, nameLengthMax));
     search.missing.delete(topics[1]);
@@ -124,8 +124,8 @@ async function locateMint(
 
 async function countMinted({ endpoints, contract }: Search, block: bigint): Promise<bigint> {
   const call = { to: contract, data: totalMinted };
-  const answer = await endpoints.call("eth_call", [call, tagOf(block)]);
-  const word = answerAs(hexSchema, answer, "eth_call");
+  const response = await endpoints.call("eth_call", [call, toBlockTag(block)]);
+  const word = parseResult(hexSchema, response, "eth_call");
   // The result is empty before the contract was deployed.
   return word === "0x" ? 0n : BigInt(word);
 }

@@ -1,19 +1,19 @@
 /**
- * Which membership contract an address holds. A cluster keeps its contract when nodes are updated, so each release works
- * with the contracts of all earlier ones since version 1. Everything else that is read depends on the version.
+ * Which membership contract an address holds. A cluster keeps its contract when nodes are updated, so each release
+ * works with the contracts of all earlier ones since version 1. Everything else that is read depends on the version.
  *
- * 1: has no `VERSION`; its checkpoints name the newest beginning alone. 2: they tell a log from all others.
+ * 1: has no `VERSION`; its checkpoints name the newest beginning alone. 2: they distinguish a log from all others.
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../abi/membership.abi.ts";
-import { answerAs, type Endpoint, hexText } from "../endpoints/rpc.ts";
+import { type Endpoint, hexText, parseResult } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
-import { refusalOf } from "./refusal.ts";
+import { toChainError } from "./refusal.ts";
 
 /** The newest version that this program knows. */
 export const newestContractVersion = 2;
 
-export type Identified =
+export type ContractIdentity =
   | { readonly version: number }
   /** Explains why the contract there cannot be used, and what to do. */
   | { readonly problem: string };
@@ -23,13 +23,17 @@ const mandateFunction = AbiFunction.fromAbi(membershipAbi, "mandate");
 /** Only the contract before version 1 has it. */
 const termFunction = AbiFunction.from("function term() view returns (uint64)");
 
-/** @throws ChainError chain.unreachable; RpcRefusal if the endpoint does not answer for this contract */
-export async function identifyContract(endpoint: Endpoint, contract: string): Promise<Identified> {
-  const ask = (definition: AbiFunction.AbiFunction) => numberOf(endpoint, contract, definition);
-  const version = await ask(versionFunction);
-  if (version !== null) return judge(Number(version));
-  if ((await ask(mandateFunction)) !== null) return { version: 1 };
-  const isEarlier = (await ask(termFunction)) !== null;
+/** @throws ChainError chain.unreachable; RpcRefusal if the endpoint does not respond for this contract */
+export async function identifyContract(
+  endpoint: Endpoint,
+  contract: string,
+): Promise<ContractIdentity> {
+  const callView = (definition: AbiFunction.AbiFunction) =>
+    readNumber(endpoint, contract, definition);
+  const version = await callView(versionFunction);
+  if (version !== null) return checkVersion(Number(version));
+  if ((await callView(mandateFunction)) !== null) return { version: 1 };
+  const isEarlier = (await callView(termFunction)) !== null;
   return {
     problem: isEarlier
       ? "it is of an earlier version than 1, which counts terms: run the release that created it, or deploy a new contract"
@@ -51,7 +55,7 @@ export function wrongContract(contract: string, reason: string): ChainError {
   );
 }
 
-function judge(version: number): Identified {
+function checkVersion(version: number): ContractIdentity {
   if (version > 1 && version <= newestContractVersion) return { version };
   return {
     problem:
@@ -61,19 +65,19 @@ function judge(version: number): Identified {
 }
 
 /** @returns null if the contract has no such function */
-async function numberOf(
+async function readNumber(
   endpoint: Endpoint,
   contract: string,
   definition: AbiFunction.AbiFunction,
 ): Promise<bigint | null> {
   const data = AbiFunction.encodeData(definition);
   try {
-    const answer = await endpoint.call("eth_call", [{ to: contract, data }, "latest"]);
-    const bytes = answerAs(hexText, answer, "eth_call");
-    // A contract that answers every call answers with nothing.
+    const response = await endpoint.call("eth_call", [{ to: contract, data }, "latest"]);
+    const bytes = parseResult(hexText, response, "eth_call");
+    // A contract that accepts every call returns no data.
     return /^0x[0-9a-f]{64}$/i.test(bytes) ? BigInt(bytes) : null;
   } catch (error) {
-    if (refusalOf(definition.name, error).fault.code === "chain.reverted") return null;
+    if (toChainError(definition.name, error).fault.code === "chain.reverted") return null;
     throw error;
   }
 }

@@ -5,7 +5,7 @@ import type { Endpoint } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
 
 /** With a block's hash (EIP-1898), several calls read the same block even if the chain is reorganised. */
-export type At = { readonly blockHash: string } | string;
+export type BlockSelector = { readonly blockHash: string } | string;
 
 export type ViewCalls = {
   /**
@@ -15,15 +15,15 @@ export type ViewCalls = {
   readonly callAt: (
     definition: AbiFunction.AbiFunction,
     parameters: readonly unknown[],
-    at: At,
+    at: BlockSelector,
   ) => Promise<`0x${string}`>;
-  /** @throws ChainError chain.unreachable when `decode` throws, as a real endpoint would not answer like that */
+  /** @throws ChainError chain.unreachable when `decode` throws, as a real endpoint would not respond like that */
   readonly decoded: <T>(decode: () => T) => T;
 };
 
 export const hexSchema = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]*$/)]);
 
-export function viewCalls(endpoint: Endpoint, contract: string): ViewCalls {
+export function createViewCalls(endpoint: Endpoint, contract: string): ViewCalls {
   function decoded<T>(decode: () => T): T {
     try {
       return decode();
@@ -37,8 +37,8 @@ export function viewCalls(endpoint: Endpoint, contract: string): ViewCalls {
     decoded,
     async callAt(definition, parameters, at) {
       const data = AbiFunction.encodeData(definition, parameters as never);
-      const answer = await endpoint.call("eth_call", [{ to: contract, data }, at]);
-      return decoded(() => hexSchema.parse(answer));
+      const response = await endpoint.call("eth_call", [{ to: contract, data }, at]);
+      return decoded(() => hexSchema.parse(response));
     },
   };
 }

@@ -1,7 +1,7 @@
 /** The contract's state, as a quorum of endpoints reports it. */
 import type { ChainView } from "../../runtime/ports.ts";
-import { agree, type Settled } from "../endpoints/agree.ts";
-import { type ConfirmationOptions, confirmation } from "./confirmation.ts";
+import { readWithQuorum, type Settled } from "../endpoints/agree.ts";
+import { type ConfirmationOptions, createConfirmationCheck } from "./confirmation.ts";
 import { mandateKey, type Snapshot } from "./contractReader.ts";
 
 export type Views = {
@@ -14,17 +14,17 @@ export type Views = {
   newestNumber(): bigint;
 };
 
-export function viewsOf(
+export function createViews(
   options: ConfirmationOptions & { readonly onSettled: (settled: Settled<Snapshot>) => void },
 ): Views {
   const { endpoints, quorum, readerOf, onSettled } = options;
-  const isConfirmed = confirmation(options);
+  const isConfirmed = createConfirmationCheck(options);
   let newest: { readonly text: string; readonly chainView: ChainView } | null = null;
 
   async function read(): Promise<ChainView> {
-    const { shown, text } = await agree(endpoints, quorum, {
-      ask: (endpoint) => readerOf(endpoint).snapshot(),
-      keyOf: ({ text }) => text,
+    const { shown, text } = await readWithQuorum(endpoints, quorum, {
+      query: (endpoint) => readerOf(endpoint).snapshot(),
+      toKey: ({ text }) => text,
       // An endpoint that lags must not take the node back to an older block
       // while others may have a newer one.
       preferred: ({ shown }) => shown.block.number >= newestNumber(),

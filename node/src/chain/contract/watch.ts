@@ -3,7 +3,7 @@
 import { createWakeablePause } from "../../runtime/lib/wakeablePause.ts";
 import type { Chain, ChainView } from "../../runtime/ports.ts";
 import { ChainError } from "../errors.ts";
-import { createCadence, hurriedMs } from "./cadence.ts";
+import { createPollInterval, fastPollMs } from "./cadence.ts";
 
 export type Watch = {
   /**
@@ -24,7 +24,7 @@ export type Watch = {
 const pauseMsMin = 50;
 
 /**
- * Reads when it is due (cadence.ts), or when requested. It never gives up.
+ * Reads when it is due (pollInterval.ts), or when requested. It never gives up.
  *
  * @param options.onView called after every successful read; with the same object while the block is the same
  * @param options.onError called after every failed read; the last view stays in force
@@ -38,8 +38,8 @@ export function watchChain(options: {
   readonly signal: AbortSignal;
 }): Watch {
   const { chain, pollMs, onView, onError, signal } = options;
-  const shortMs = Math.min(hurriedMs, pollMs);
-  const cadence = createCadence(options);
+  const shortMs = Math.min(fastPollMs, pollMs);
+  const interval = createPollInterval(options);
   let refreshWanted = false;
   let spacingMs = pauseMsMin;
   /** Whether enough time has passed since the last read for a refresh to start another one. */
@@ -49,19 +49,19 @@ export function watchChain(options: {
 
   async function run(): Promise<void> {
     while (!signal.aborted) {
-      const wasAsked = refreshWanted;
+      const wasRequested = refreshWanted;
       refreshWanted = false;
       const outcome = await readOnce();
       if (signal.aborted) return;
-      spacingMs = nextSpacing(outcome, wasAsked);
-      cadence.noteRead(isAway(outcome));
+      spacingMs = nextSpacing(outcome, wasRequested);
+      interval.recordRead(isUnreachable(outcome));
       if (outcome instanceof ChainError) onError(outcome);
       else onView(outcome);
       const readMs = performance.now();
       await pause(spacingMs);
       mayHurry = true;
       while (!refreshWanted && !signal.aborted) {
-        const leftMs = readMs + cadence.pauseMs() - performance.now();
+        const leftMs = readMs + interval.pauseMs() - performance.now();
         if (leftMs <= 0) break;
         // Check again soon, as a change may be expected by then.
         await pause(Math.min(leftMs, shortMs));
@@ -71,11 +71,11 @@ export function watchChain(options: {
   }
 
   /** At most the pause between reads while a change is expected. */
-  function nextSpacing(outcome: ChainView | ChainError, wasAsked: boolean): number {
+  function nextSpacing(outcome: ChainView | ChainError, wasRequested: boolean): number {
     const seen = outcome instanceof ChainError ? mandate : outcome.view.mandate;
-    const isNews = seen !== mandate;
+    const hasChanged = seen !== mandate;
     mandate = seen;
-    if (isNews || !wasAsked) return pauseMsMin;
+    if (hasChanged || !wasRequested) return pauseMsMin;
     return Math.max(pauseMsMin, Math.min(spacingMs * 2, shortMs));
   }
 
@@ -90,14 +90,14 @@ export function watchChain(options: {
 
   function refresh(): void {
     refreshWanted = true;
-    cadence.stir();
+    interval.speedUp();
     if (mayHurry) wake();
   }
 
   signal.addEventListener("abort", wake, { once: true });
-  return { refresh, hurry: cadence.hurry, ended: run() };
+  return { refresh, hurry: interval.requestSpeedUp, ended: run() };
 }
 
-function isAway(outcome: ChainView | ChainError): boolean {
+function isUnreachable(outcome: ChainView | ChainError): boolean {
   return outcome instanceof ChainError && outcome.fault.code === "chain.unreachable";
 }

@@ -2,7 +2,7 @@
 import * as AbiFunction from "ox/AbiFunction";
 import type { WorkloadRole } from "../../runtime/ports.ts";
 import { workloadsAbi } from "../abi/workloads.abi.ts";
-import type { At, ViewCalls } from "./viewCalls.ts";
+import type { BlockSelector, ViewCalls } from "./viewCalls.ts";
 
 /**
  * The same address on every chain: it depends only on the factory that creates the contract,
@@ -22,7 +22,7 @@ const workloadsOf = AbiFunction.fromAbi(workloadsAbi, "workloadsOf");
 export async function readWorkloads(
   { callAt, decoded }: ViewCalls,
   membership: string,
-  at: At,
+  at: BlockSelector,
 ): Promise<readonly WorkloadRole[]> {
   const data = await callAt(workloadsOf, [membership], at);
   if (data === "0x") return [];

@@ -1,81 +1,89 @@
-/** Sends one question to all endpoints. An answer counts when a quorum of them gives it. */
+/** Quorum reads: sends one request to all endpoints, and accepts a result once a quorum of them returns it. */
 import { ChainError, unreachable } from "../errors.ts";
 import { type Endpoint, RpcRefusal } from "./rpc.ts";
 
-export type Question<T> = {
-  readonly ask: (endpoint: Endpoint) => Promise<T>;
-  /** Answers with equal keys are equal. */
-  readonly keyOf: (answer: T) => string;
-  /** If an answer is not preferred, the remaining endpoints are awaited first. */
-  readonly preferred?: (answer: T) => boolean;
-  /** Called once all endpoints have answered or failed. The call may have ended before. */
+export type QuorumRead<T> = {
+  readonly query: (endpoint: Endpoint) => Promise<T>;
+  /** Results with equal keys are equal. */
+  readonly toKey: (value: T) => string;
+  /** If a result is not preferred, the remaining endpoints are awaited first. */
+  readonly preferred?: (value: T) => boolean;
+  /** Called once all endpoints have responded or failed. The call may have returned before. */
   readonly onSettled?: (settled: Settled<T>) => void;
 };
 
-export type Given<T> = { readonly endpoint: Endpoint; readonly answer: T; readonly key: string };
-export type Failed = { readonly endpoint: Endpoint; readonly reason: string };
+export type EndpointResult<T> = {
+  readonly endpoint: Endpoint;
+  readonly value: T;
+  readonly key: string;
+};
+export type EndpointFailure = { readonly endpoint: Endpoint; readonly reason: string };
 export type Settled<T> = {
-  readonly given: readonly Given<T>[];
-  readonly failed: readonly Failed[];
-  /** null if no answer has a quorum. */
-  readonly agreed: Given<T> | null;
+  readonly results: readonly EndpointResult<T>[];
+  readonly failed: readonly EndpointFailure[];
+  /** null if no response has a quorum. */
+  readonly agreed: EndpointResult<T> | null;
 };
 
 /**
- * Resolves as soon as `quorum` endpoints have given the same answer, so a slow one delays nobody.
+ * Resolves as soon as `quorum` endpoints have returned the same result, so a slow one delays nobody.
  *
- * @throws ChainError chain.unreachable: too few answered; chain.disputed: too few agree
+ * @throws ChainError chain.unreachable: too few responded; chain.disputed: too few agree
  */
-export function agree<T>(
+export function readWithQuorum<T>(
   endpoints: readonly Endpoint[],
   quorum: number,
-  question: Question<T>,
+  read: QuorumRead<T>,
 ): Promise<T> {
-  const { ask, keyOf, preferred = () => true, onSettled } = question;
-  const given: Given<T>[] = [];
-  const failed: Failed[] = [];
+  const { query, toKey, preferred = () => true, onSettled } = read;
+  const results: EndpointResult<T>[] = [];
+  const failed: EndpointFailure[] = [];
 
   return new Promise((resolve, reject) => {
-    function onAnswer(): void {
-      const agreed = agreedAmong(given, quorum);
-      const settled = given.length + failed.length === endpoints.length;
+    function onResponse(): void {
+      const agreed = findQuorum(results, quorum);
+      const settled = results.length + failed.length === endpoints.length;
       // A promise settles only once, so later calls of resolve and reject have no effect.
-      if (agreed !== null && (settled || preferred(agreed.answer))) resolve(agreed.answer);
+      if (agreed !== null && (settled || preferred(agreed.value))) resolve(agreed.value);
       if (!settled) return;
-      if (agreed === null) reject(noQuorum(given, failed, quorum));
-      onSettled?.({ given, failed, agreed });
+      if (agreed === null) reject(noQuorumError(results, failed, quorum));
+      onSettled?.({ results, failed, agreed });
     }
 
     for (const endpoint of endpoints) {
-      ask(endpoint)
+      query(endpoint)
         .then(
-          (answer) => given.push({ endpoint, answer, key: keyOf(answer) }),
-          (error: unknown) => failed.push({ endpoint, reason: reasonOf(endpoint, error) }),
+          (value) => results.push({ endpoint, value, key: toKey(value) }),
+          (error: unknown) =>
+            failed.push({ endpoint, reason: describeEndpointError(endpoint, error) }),
         )
-        .then(onAnswer)
+        .then(onResponse)
         .catch(reject);
     }
   });
 }
 
-function agreedAmong<T>(given: readonly Given<T>[], quorum: number): Given<T> | null {
-  const votes = (key: string) => given.filter((other) => other.key === key).length;
-  return given.findLast(({ key }) => votes(key) >= quorum) ?? null;
+function findQuorum<T>(
+  results: readonly EndpointResult<T>[],
+  quorum: number,
+): EndpointResult<T> | null {
+  const votes = (key: string) => results.filter((other) => other.key === key).length;
+  return results.findLast(({ key }) => votes(key) >= quorum) ?? null;
 }
 
-function noQuorum<T>(
-  given: readonly Given<T>[],
-  failed: readonly Failed[],
+function noQuorumError<T>(
+  results: readonly EndpointResult<T>[],
+  failed: readonly EndpointFailure[],
   quorum: number,
 ): ChainError {
-  if (given.length < quorum) return unreachable(failed.map(({ reason }) => reason).join("; "));
-  const names = given.map(({ endpoint }) => endpoint.name).join(", ");
+  if (results.length < quorum) return unreachable(failed.map(({ reason }) => reason).join("; "));
+  const names = results.map(({ endpoint }) => endpoint.name).join(", ");
   const reason = `${names} disagree, and fewer than ${quorum} say the same`;
   return new ChainError({ code: "chain.disputed", reason }, `the chain is disputed: ${reason}`);
 }
 
-/** Why an endpoint did not answer, with its name. */
-export function reasonOf(endpoint: Endpoint, error: unknown): string {
+/** Why an endpoint did not respond, with its name. */
+export function describeEndpointError(endpoint: Endpoint, error: unknown): string {
   if (error instanceof ChainError && "reason" in error.fault) return error.fault.reason;
   if (error instanceof RpcRefusal) return `${endpoint.name} refused: ${error.message}`;
   throw error;

@@ -1,17 +1,17 @@
-/** Uses several endpoints as one: calls stay with an endpoint until it cannot answer. */
+/** Uses several endpoints as one: calls stay with an endpoint until it cannot respond. */
 import { ChainError, unreachable } from "../errors.ts";
-import { reasonOf } from "./agree.ts";
-import { whenBusy } from "./machines.ts";
+import { describeEndpointError } from "./agree.ts";
+import { retryWhileBusy } from "./machines.ts";
 import type { RefusalKind } from "./refusals.ts";
-import { type Endpoint, kindOf, RpcRefusal } from "./rpc.ts";
+import { classifyError, type Endpoint, RpcRefusal } from "./rpc.ts";
 
 export type Endpoints = {
   /**
-   * Calls the current endpoint. If that cannot answer, the next one is asked, and stays the current one. It starts
-   * again with the first item. While all have too many calls, they are asked again.
+   * Calls the current endpoint. If that fails, the next one is called, and becomes the current one; `takeItem` then
+   * starts again with the first item. While all endpoints are rate-limited, the call is retried.
    *
-   * @throws ChainError chain.unreachable when none can answer; chain.tooLarge when each would return fewer logs
-   * @throws RpcRefusal with the chain's answer, such as a revert
+   * @throws ChainError chain.unreachable when all fail; chain.tooLarge when each would return fewer logs
+   * @throws RpcRefusal with the chain's own error, such as a revert
    */
   call: Endpoint["call"];
   /** Switches to the next endpoint: what failed with this one may succeed there. */
@@ -19,52 +19,54 @@ export type Endpoints = {
 };
 
 export function failover(endpoints: readonly Endpoint[]): Endpoints {
-  let turn = 0;
+  let current = 0;
 
   function rotate(): void {
-    turn = (turn + 1) % endpoints.length;
+    current = (current + 1) % endpoints.length;
   }
 
   async function callAny(...args: Parameters<Endpoint["call"]>): Promise<unknown> {
     const failures: unknown[] = [];
-    const first = turn;
+    const first = current;
     for (const at of endpoints.keys()) {
       const position = (first + at) % endpoints.length;
       try {
-        const answer = await endpoints[position]?.call(...args);
-        turn = position;
-        return answer;
+        const response = await endpoints[position]?.call(...args);
+        current = position;
+        return response;
       } catch (error) {
         if (isFinal(error)) {
-          turn = position;
+          current = position;
           throw error;
         }
         failures.push(error);
       }
     }
-    throw allFailed(endpoints, failures, args[0]);
+    throw allFailedError(endpoints, failures, args[0]);
   }
 
-  return { call: (...args) => whenBusy(() => callAny(...args)), rotate };
+  return { call: (...args) => retryWhileBusy(() => callAny(...args)), rotate };
 }
 
-/** Whether another endpoint would say the same. */
+/** Whether another endpoint would return the same error. */
 export function isFinal(error: unknown): boolean {
   if (!(error instanceof ChainError || error instanceof RpcRefusal)) return true;
-  return ["answer", "known"].includes(kindOf(error));
+  return ["answer", "known"].includes(classifyError(error));
 }
 
 /** @param errors one for each endpoint, none of them final */
-export function allFailed(
+export function allFailedError(
   endpoints: readonly Endpoint[],
   errors: readonly unknown[],
   method: string,
 ): ChainError {
-  const reason = endpoints.map((endpoint, at) => reasonOf(endpoint, errors[at])).join("; ");
-  const causeOf = (kind: RefusalKind) => errors.find((error) => kindOf(error) === kind);
-  if (method === "eth_getLogs" && causeOf("tooLarge") !== undefined) {
+  const reason = endpoints
+    .map((endpoint, at) => describeEndpointError(endpoint, errors[at]))
+    .join("; ");
+  const findCause = (kind: RefusalKind) => errors.find((error) => classifyError(error) === kind);
+  if (method === "eth_getLogs" && findCause("tooLarge") !== undefined) {
     const text = `no endpoint returns so many logs at once: ${reason}`;
     return new ChainError({ code: "chain.tooLarge", reason }, text);
   }
-  return unreachable(reason, { cause: causeOf("busy") ?? errors[0] });
+  return unreachable(reason, { cause: findCause("busy") ?? errors[0] });
 }

@@ -8,38 +8,38 @@ export type TakeItem = (item: unknown) => boolean;
 const itemLengthMax = 32 * 1024 * 1024;
 const itemValuesMax = 32_768;
 
-const listBegins = /^[^[]*"result"\s*:\s*\[/;
-const whole = '{"result":[]}';
+const listStart = /^[^[]*"result"\s*:\s*\[/;
+const emptyResponse = '{"result":[]}';
 
 /**
- * Takes the items of `{…, "result": [item, …]}`. Items are objects without nested objects or
- * braces in their texts, as logs are.
+ * Takes the items of `{…, "result": [item, …]}`. Items are objects without nested objects or braces in their texts, as
+ * logs are.
  *
- * @param answer in pieces
- * @returns the answer without its items; unchanged if it has no such list
+ * @param response in pieces
+ * @returns the response without its items; unchanged if it has no such list
  * @throws Error if an item is too large, cut short, or not JSON
  */
 export async function takeItems(
-  answer: AsyncIterable<string>,
+  response: AsyncIterable<string>,
   takeItem: TakeItem,
 ): Promise<string> {
   let [text, isInList] = ["", false];
-  for await (const piece of answer) {
+  for await (const piece of response) {
     text += piece;
-    const begin = isInList ? null : listBegins.exec(text);
+    const begin = isInList ? null : listStart.exec(text);
     if (begin !== null) text = text.slice(begin[0].length);
     isInList ||= begin !== null;
     const lengthMax = isInList ? itemLengthMax : itemValuesMax;
     if (text.length > lengthMax)
-      throw new Error(`an item, or what is no list, exceeds ${lengthMax} characters`);
+      throw new Error(`an item, or a response without a list, exceeds ${lengthMax} characters`);
     if (!isInList) continue;
     let from = 0;
     for (let end = text.indexOf("}"); end >= 0; end = text.indexOf("}", from)) {
       const item = text.slice(from, end + 1).replace(/^[\s,]+/, "");
       from = end + 1;
-      // The list is complete, and so is the answer.
-      if (item.startsWith("]")) return whole;
-      if (!takeItem(parseItem(item))) return whole;
+      // The list is complete, and so is the response.
+      if (item.startsWith("]")) return emptyResponse;
+      if (!takeItem(parseItem(item))) return emptyResponse;
     }
     text = text.slice(from);
   }

@@ -1,43 +1,43 @@
 /**
- * Endpoints that answer a moment later. Behind one address there may be several machines, some a block behind the
- * others; and many endpoints take only so many calls a second.
+ * Retries for errors that pass after a moment. Behind one address there may be several machines, some of them a block
+ * behind the others, and many endpoints limit the calls per second.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { RefusalKind } from "./refusals.ts";
-import { type Endpoint, kindOf } from "./rpc.ts";
+import { classifyError, type Endpoint } from "./rpc.ts";
 
 /** Pauses between the attempts. In total they are long enough for a block to reach all machines. */
-export const againAfterMs: readonly number[] = [0, 20, 50, 100, 200, 400];
+export const lagRetryDelaysMs: readonly number[] = [0, 20, 50, 100, 200, 400];
 /** Long enough for a limit on the calls of one second to pass. */
-const busyPausesMs: readonly number[] = [250, 500, 1_000, 2_000];
+const rateLimitDelaysMs: readonly number[] = [250, 500, 1_000, 2_000];
 
-/** If a machine does not know a block yet, the endpoint does not count as away, but is called again at once. */
-export function asAgainstLag({ name, call }: Endpoint): Endpoint {
-  return { name, call: (...args) => repeated("behind", againAfterMs, () => call(...args)) };
+/** If a machine does not know a block yet, the endpoint does not count as unreachable, but is called again at once. */
+export function withLagRetries({ name, call }: Endpoint): Endpoint {
+  return { name, call: (...args) => retryOn("behind", lagRetryDelaysMs, () => call(...args)) };
 }
 
-/** For questions that this endpoint itself has to answer. Where any endpoint will do, `failover` asks the next one. */
-export function asAgainstLimits({ name, call }: Endpoint): Endpoint {
-  return { name, call: (...args) => whenBusy(() => call(...args)) };
+/** For calls that need this particular endpoint. Where any endpoint will do, `failover` calls the next one. */
+export function withRateLimitRetries({ name, call }: Endpoint): Endpoint {
+  return { name, call: (...args) => retryWhileBusy(() => call(...args)) };
 }
 
-/** Asks again after a while as long as there are too many calls. */
-export function whenBusy<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
-  return repeated("busy", busyPausesMs, ask);
+/** Retries after a delay for as long as the endpoint is rate-limited. */
+export function retryWhileBusy<Result>(attempt: () => Promise<Result>): Promise<Result> {
+  return retryOn("busy", rateLimitDelaysMs, attempt);
 }
 
-async function repeated<Answer>(
+async function retryOn<Result>(
   kind: RefusalKind,
   pausesMs: readonly number[],
-  ask: () => Promise<Answer>,
-): Promise<Answer> {
+  attempt: () => Promise<Result>,
+): Promise<Result> {
   for (const ms of pausesMs) {
     try {
-      return await ask();
+      return await attempt();
     } catch (error) {
-      if (kindOf(error) !== kind) throw error;
+      if (classifyError(error) !== kind) throw error;
     }
     await pause(ms);
   }
-  return await ask();
+  return await attempt();
 }

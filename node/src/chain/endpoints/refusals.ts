@@ -1,10 +1,10 @@
 /**
- * What an endpoint's error means. Endpoints put everything into JSON-RPC errors: what the chain says about a call, and
- * what only concerns the endpoint itself, such as its limits. Their codes contradict one another, so mostly the words
- * tell. Whoever handles an error of an endpoint asks `kindOf` (rpc.ts).
+ * Classifies an endpoint's errors. Endpoints put everything into JSON-RPC errors: the chain's result for a call, and
+ * problems of the endpoint itself, such as its limits. Their codes contradict one another, so the message text mostly
+ * decides. Code that handles an endpoint's error calls `classifyError` (rpc.ts).
  */
 export type RefusalKind =
-  /** The chain's answer: a revert, or a rule for transactions. Other endpoints would say the same. */
+  /** The chain's own result: a revert, or a rule for transactions. Other endpoints would return the same. */
   | "answer"
   /** The endpoint has this transaction already. */
   | "known"
@@ -14,11 +14,11 @@ export type RefusalKind =
   | "busy"
   /** Only for `eth_getLogs`: ask for fewer blocks. */
   | "tooLarge"
-  /** This endpoint cannot answer, whatever the chain says: ask another one. */
+  /** This endpoint cannot serve the call, whatever the chain's state: try another one. */
   | "unable";
 
 /** An error as the endpoint sent it, and the method that was called. */
-export type Refused = {
+export type RpcErrorDetails = {
   readonly code: number;
   readonly message: string;
   readonly revertData: string | null;
@@ -28,7 +28,7 @@ export type Refused = {
 };
 
 /** The first row that matches counts. Some messages have words of several rows. */
-const rows: readonly (readonly [RefusalKind, RegExp])[] = [
+const patterns: readonly (readonly [RefusalKind, RegExp])[] = [
   ["known", /already ?(known|imported)|\bknown transaction|existing tx with same hash/i],
   ["answer", /revert|vm (execution|exception)|invalid (opcode|jump)|out of gas/i],
   ["answer", /nonce|underpriced|replace existing tx|replacement ?not ?allowed/i],
@@ -75,12 +75,13 @@ const byStatus: Readonly<Record<number, RefusalKind>> = {
   503: "unable",
 };
 
-export function refusalKind(refused: Refused): RefusalKind {
-  const { code, message, revertData, method, status } = refused;
+export function classifyRefusal(details: RpcErrorDetails): RefusalKind {
+  const { code, message, revertData, method, status } = details;
   if (revertData !== null) return "answer";
-  const [meaning] = rows.find(([, words]) => words.test(message)) ?? [];
+  const [meaning] = patterns.find(([, words]) => words.test(message)) ?? [];
   const kind = meaning ?? byCode[code] ?? byStatus[status];
-  // Nobody knows all the words for a range that is too long. Half of a range is soon tried.
+  // Endpoints have too many messages for a range that is too long to list them all, and retrying with half the range is
+  // cheap.
   if (method === "eth_getLogs") return kind ?? "tooLarge";
   if (kind === "tooLarge") return "unable";
   return kind ?? (code === invalidParameters ? "answer" : "unable");

@@ -11,11 +11,11 @@ import { z } from "zod";
 import { waitForResponse } from "../../runtime/calls/httpResponse.ts";
 import { countJsonValues } from "../../runtime/lib/jsonValues.ts";
 import { printable } from "../../runtime/lib/printable.ts";
-import { ChainError, shortened, unreachable } from "../errors.ts";
+import { ChainError, truncateMessage, unreachable } from "../errors.ts";
 import { type TakeItem, takeItems } from "./items.ts";
-import { type RefusalKind, type Refused, refusalKind } from "./refusals.ts";
+import { classifyRefusal, type RefusalKind, type RpcErrorDetails } from "./refusals.ts";
 
-/** The endpoint answered with an error. */
+/** The endpoint responded with an error. */
 export class RpcRefusal extends Error {
   override readonly name = "RpcRefusal";
   readonly code: number;
@@ -28,56 +28,56 @@ export class RpcRefusal extends Error {
     code: number,
     message: string,
     revertData: string | null,
-    { method, status }: Pick<Refused, "method" | "status"> = { method: "", status: 200 },
+    { method, status }: Pick<RpcErrorDetails, "method" | "status"> = { method: "", status: 200 },
   ) {
     super(message);
     this.code = code;
     this.revertData = revertData;
-    this.kind = refusalKind({ code, message, revertData, method, status });
+    this.kind = classifyRefusal({ code, message, revertData, method, status });
   }
 }
 
-/** The endpoint was too slow, or its answer is longer than this node reads. */
-class TooMuch extends Error {}
+/** The endpoint was too slow, or its response is longer than this node reads. */
+class LimitExceeded extends Error {}
 
 /** Decides how to handle anything that a call of an endpoint threw. */
-export function kindOf(error: unknown): RefusalKind {
+export function classifyError(error: unknown): RefusalKind {
   if (error instanceof ChainError)
-    return error.cause === undefined ? "unable" : kindOf(error.cause);
+    return error.cause === undefined ? "unable" : classifyError(error.cause);
   if (error instanceof RpcRefusal) return error.kind;
-  return error instanceof TooMuch ? "tooLarge" : "unable";
+  return error instanceof LimitExceeded ? "tooLarge" : "unable";
 }
 
 export type Endpoint = {
   /** For people: position and host. Paths and credentials are left out, as they may contain API keys. */
   readonly name: string;
   /**
-   * @param takeItem for lists of any length, such as logs: called with each item, and the answer is an empty list
-   * @throws ChainError chain.unreachable: no answer in time, or not JSON-RPC
+   * @param takeItem for lists of any length, such as logs: called with each item, and the response is an empty list
+   * @throws ChainError chain.unreachable: no response in time, or not JSON-RPC
    * @throws RpcRefusal
    */
   call(method: string, params: readonly unknown[], takeItem?: TakeItem): Promise<unknown>;
 };
 
-const answerBytesMax = 2 * 1024 * 1024;
+const responseBytesMax = 2 * 1024 * 1024;
 /** Long lists take long to parse. The newest block names some thousand transactions. */
 const valuesMax = 32_768;
-/** Factor for the timeout of answers that are read in pieces. */
+/** Factor for the timeout of responses that are read in pieces. */
 const piecesTimeout = 15;
 
-const answerSchema = z.union([
+const responseSchema = z.union([
   z.object({
     error: z.object({ code: z.number(), message: z.string(), data: z.unknown().optional() }),
   }),
   z.object({ result: z.unknown() }),
-  // Some providers leave out what belongs around an error.
+  // Some providers return the error without its JSON-RPC envelope.
   z
     .object({ code: z.number(), message: z.string() })
     .transform((error) => ({ error: { ...error, data: undefined } })),
 ]);
-type Answer = z.output<typeof answerSchema>;
+type RpcResponse = z.output<typeof responseSchema>;
 
-export function rpcEndpoint(url: string, position: number, callTimeoutMs: number): Endpoint {
+export function createRpcEndpoint(url: string, position: number, callTimeoutMs: number): Endpoint {
   const address = new URL(url);
   // Use the global agents, which keep connections and know the proxy of NODE_USE_ENV_PROXY.
   const { request } = address.protocol === "https:" ? https : http;
@@ -87,23 +87,25 @@ export function rpcEndpoint(url: string, position: number, callTimeoutMs: number
     const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method, params });
     const timeoutMs = takeItem === undefined ? callTimeoutMs : piecesTimeout * callTimeoutMs;
     const signal = AbortSignal.timeout(timeoutMs);
-    const answer = await exchange(body, signal, isRepeatable(method, params), takeItem).catch(
+    const response = await exchange(body, signal, isRepeatable(method, params), takeItem).catch(
       (error: Error) => {
         const reason = signal.aborted ? `no answer in ${timeoutMs} ms` : error.message;
-        const cause = signal.aborted ? new TooMuch(reason) : error;
+        const cause = signal.aborted ? new LimitExceeded(reason) : error;
         throw unreachable(`${name}, ${method}: ${reason}`, { cause });
       },
     );
-    const { status } = answer;
-    const read = answerSchema.safeParse(parseJson(answer.text));
+    const { status } = response;
+    const read = responseSchema.safeParse(parseJson(response.text));
     if (!read.success) {
-      const description = oddAnswer(status, withoutSecrets(answer.text, address));
-      const isTelling = status === 429 || status === 413;
-      const cause = isTelling ? new RpcRefusal(status, "", null, { method, status }) : undefined;
+      const description = describeInvalidResponse(status, withoutSecrets(response.text, address));
+      const isLimitStatus = status === 429 || status === 413;
+      const cause = isLimitStatus
+        ? new RpcRefusal(status, "", null, { method, status })
+        : undefined;
       throw unreachable(`${name}, ${method}: ${description}`, { cause });
     }
     if (!("error" in read.data)) return read.data.result;
-    throw refusalIn(read.data, { method, status }, address);
+    throw toRefusal(read.data, { method, status }, address);
   };
 
   async function exchange(
@@ -111,31 +113,31 @@ export function rpcEndpoint(url: string, position: number, callTimeoutMs: number
     signal: AbortSignal,
     mayRepeat: boolean,
     takeItem?: TakeItem,
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     const headers = {
       "content-type": "application/json",
       "content-length": Buffer.byteLength(body),
     };
     const outgoing = request(address, { method: "POST", headers, signal });
     outgoing.end(body);
-    const answer = await waitForResponse(outgoing).catch((error: NodeJS.ErrnoException) => {
-      // The endpoint closed an idle connection just as it was used again. This is no failure, so try once more.
+    const response = await waitForResponse(outgoing).catch((error: NodeJS.ErrnoException) => {
+      // The endpoint closed an idle connection just as it was used again. This is not a failure, so try once more.
       const idleClosed = outgoing.reusedSocket && error.code === "ECONNRESET";
       if (idleClosed && mayRepeat && !signal.aborted) return null;
       throw error;
     });
-    if (answer === null) return await exchange(body, signal, mayRepeat, takeItem);
+    if (response === null) return await exchange(body, signal, mayRepeat, takeItem);
     const text =
       takeItem === undefined
-        ? await readText(answer)
-        : await takeItems(answer.setEncoding("utf8") as AsyncIterable<string>, takeItem);
-    return { status: answer.statusCode ?? 0, text };
+        ? await readText(response)
+        : await takeItems(response.setEncoding("utf8") as AsyncIterable<string>, takeItem);
+    return { status: response.statusCode ?? 0, text };
   }
 
   return { name, call };
 }
 
-/** A closed connection may have lost only the answer. Without a nonce, the chain would sign a second transaction. */
+/** A closed connection may have lost only the response. Without a nonce, the chain would sign a second transaction. */
 function isRepeatable(method: string, [first]: readonly unknown[]): boolean {
   return method !== "eth_sendTransaction" || Object(first).nonce !== undefined;
 }
@@ -157,16 +159,16 @@ export function withoutSecrets(text: string, address: URL): string {
 }
 
 /**
- * Returns the answer if it matches `schema`.
+ * Returns the response if it matches `schema`.
  *
- * @throws ChainError chain.unreachable otherwise, as a real endpoint would not answer like that
+ * @throws ChainError chain.unreachable otherwise, as a real endpoint would not respond like that
  */
-export function answerAs<Schema extends z.ZodType>(
+export function parseResult<Schema extends z.ZodType>(
   schema: Schema,
-  answer: unknown,
+  response: unknown,
   method: string,
 ): z.infer<Schema> {
-  const checked = schema.safeParse(answer);
+  const checked = schema.safeParse(response);
   if (checked.success) return checked.data;
   throw unreachable(`the answer to ${method} cannot be read`, { cause: checked.error });
 }
@@ -180,39 +182,40 @@ export const hexCount = z.string().regex(/^0x0*[0-9a-f]{1,13}$/i, "expected a nu
 export const hexPrice = z.string().regex(/^0x0*[0-9a-f]{1,24}$/i, "expected a price below 2^96");
 export const hexWei = z.string().regex(/^0x0*[0-9a-f]{1,64}$/i, "expected a balance below 2^256");
 
-async function readText(answer: http.IncomingMessage): Promise<string> {
+async function readText(response: http.IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const chunk of answer as AsyncIterable<Buffer>) {
+  for await (const chunk of response as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > answerBytesMax) throw new TooMuch(`the answer exceeds ${answerBytesMax} bytes`);
+    if (bytes > responseBytesMax)
+      throw new LimitExceeded(`the answer exceeds ${responseBytesMax} bytes`);
     chunks.push(chunk);
   }
   const text = Buffer.concat(chunks);
   if (countJsonValues(text) > valuesMax)
-    throw new TooMuch(`the answer has more than ${valuesMax} values`);
+    throw new LimitExceeded(`the answer has more than ${valuesMax} values`);
   return text.toString("utf8");
 }
 
-type HttpAnswer = { readonly status: number; readonly text: string };
+type HttpResponse = { readonly status: number; readonly text: string };
 
 /** Number of characters searched for words in a web page, and shown of them. */
-const lookedAtMax = 4_096;
+const scannedMax = 4_096;
 const startMax = 120;
-/** After a wrong key or too many calls, some endpoints answer with a text instead of JSON-RPC. */
-function oddAnswer(status: number, text: string): string {
-  const bare = text.slice(0, lookedAtMax).replaceAll(/<[^>]*>/g, " ");
+/** After a wrong key or too many calls, some endpoints respond with a text instead of JSON-RPC. */
+function describeInvalidResponse(status: number, text: string): string {
+  const bare = text.slice(0, scannedMax).replaceAll(/<[^>]*>/g, " ");
   const words = bare.replaceAll(/\s+/g, " ").trim();
   const start = words.length <= startMax ? words : `${words.slice(0, startMax)}…`;
   return `status ${status}, and no JSON-RPC: ${start === "" ? "nothing" : `"${printable(start)}"`}`;
 }
 
-function refusalIn(
-  { error: { code, message, data } }: Extract<Answer, { error: unknown }>,
-  at: Pick<Refused, "method" | "status">,
+function toRefusal(
+  { error: { code, message, data } }: Extract<RpcResponse, { error: unknown }>,
+  at: Pick<RpcErrorDetails, "method" | "status">,
   address: URL,
 ): RpcRefusal {
-  const refusal = new RpcRefusal(code, shortened(message), revertDataIn(data), at);
+  const refusal = new RpcRefusal(code, truncateMessage(message), findRevertData(data), at);
   refusal.message = withoutSecrets(refusal.message, address);
   return refusal;
 }
@@ -226,7 +229,7 @@ function parseJson(text: string): unknown {
 }
 
 /** Some servers put it into `data`, and others one level deeper. */
-function revertDataIn(data: unknown): string | null {
+function findRevertData(data: unknown): string | null {
   const nested = typeof data === "object" && data !== null && "data" in data ? data.data : data;
   return typeof nested === "string" && /^0x([0-9a-f]{2})*$/i.test(nested) ? nested : null;
 }

@@ -10,13 +10,13 @@ import * as TypedData from "ox/TypedData";
 import type { Checkpoint } from "../../consensus/checkpoints/checkpoint.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 import type { RecoverCheckpointSigner, SignCheckpoint } from "../../runtime/ports.ts";
-import { domainOf, type MembershipContract, signedBy, signerOf } from "./signatures.ts";
+import { createDomain, type MembershipContract, recoverSigner, signHash } from "./signatures.ts";
 
 export function createCheckpointSigner(
   contract: MembershipContract,
   wallet: Wallet,
 ): SignCheckpoint {
-  return async (checkpoint) => signedBy(wallet, checkpointHash(contract, checkpoint));
+  return async (checkpoint) => signHash(wallet, checkpointHash(contract, checkpoint));
 }
 
 /** Accepts the same signatures as the contract. Never throws. */
@@ -24,13 +24,15 @@ export function createCheckpointSignerRecoverer(
   contract: MembershipContract,
 ): RecoverCheckpointSigner {
   return async (checkpoint, signature) =>
-    isCheckpoint(checkpoint) ? signerOf(checkpointHash(contract, checkpoint), signature) : null;
+    isCheckpoint(checkpoint)
+      ? recoverSigner(checkpointHash(contract, checkpoint), signature)
+      : null;
 }
 
 /** The typed data that wallets and tools need to show or check a checkpoint. */
 export function checkpointTypedData(contract: MembershipContract, checkpoint: Checkpoint) {
   return {
-    domain: domainOf(contract),
+    domain: createDomain(contract),
     types: {
       Checkpoint: [
         { name: "beginning", type: "bytes32" },
@@ -40,7 +42,7 @@ export function checkpointTypedData(contract: MembershipContract, checkpoint: Ch
       ],
     },
     primaryType: "Checkpoint",
-    message: checkpointWords(checkpoint),
+    message: toContractCheckpoint(checkpoint),
   } as const;
 }
 
@@ -51,7 +53,7 @@ export function checkpointHash(contract: MembershipContract, checkpoint: Checkpo
 }
 
 /** The checkpoint in the contract's types. */
-export function checkpointWords({ beginning, index, logRoot, stateHash }: Checkpoint) {
+export function toContractCheckpoint({ beginning, index, logRoot, stateHash }: Checkpoint) {
   return {
     beginning: `0x${beginning}`,
     index: BigInt(index),

@@ -2,8 +2,8 @@
  * The common parts of all EIP-712 statements to the membership contract: its domain, the form of a signature, and how
  * several signatures are combined.
  *
- * Nothing here or in votes.ts and checkpointWords.ts needs Node.js, so web pages and
- * scripts can use these files directly.
+ * Nothing here or in votes.ts and checkpointTypedData.ts needs Node.js, so web pages and scripts can use these files
+ * directly.
  */
 import { secp256k1 } from "@noble/curves/secp256k1";
 import { keccak_256 } from "@noble/hashes/sha3";
@@ -11,17 +11,17 @@ import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/
 import { type MemberId, memberId } from "../../consensus/state/ids.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 
-/** The contract for which a signature is valid. It is worth nothing anywhere else. */
+/** The contract for which a signature is valid. It is invalid anywhere else. */
 export type MembershipContract = {
   readonly chainId: number;
   /** Address, 0x-hex. */
   readonly contract: string;
-  /** Its `VERSION`. A signature for a contract of one version is worth nothing to one of another. */
+  /** Its `VERSION`. A signature for a contract of one version is invalid for any other version. */
   readonly contractVersion: number;
 };
 
 /** @see EIP-712, "Definition of domainSeparator" */
-export function domainOf({ chainId, contract, contractVersion }: MembershipContract) {
+export function createDomain({ chainId, contract, contractVersion }: MembershipContract) {
   return {
     name: "DstackMembershipNFT",
     version: String(contractVersion),
@@ -31,7 +31,7 @@ export function domainOf({ chainId, contract, contractVersion }: MembershipContr
 }
 
 /** 65 bytes as 0x-hex: s low, v 27 or 28. */
-export function signedBy(wallet: Wallet, hash: Uint8Array): string {
+export function signHash(wallet: Wallet, hash: Uint8Array): string {
   const signature = wallet.sign(hash);
   const [v = 0] = signature.subarray(64);
   return `0x${bytesToHex(signature.subarray(0, 64))}${(v + 27).toString(16)}`;
@@ -42,7 +42,7 @@ export function signedBy(wallet: Wallet, hash: Uint8Array): string {
  *
  * @returns the wallet that signed `hash`; null when the text is not a signature
  */
-export function signerOf(hash: Uint8Array, text: string): MemberId | null {
+export function recoverSigner(hash: Uint8Array, text: string): MemberId | null {
   if (!/^0x[0-9a-f]{128}1[bc]$/i.test(text)) return null;
   const bytes = hexToBytes(text.slice(2));
   try {
@@ -61,16 +61,16 @@ export function signerOf(hash: Uint8Array, text: string): MemberId | null {
  *
  * @see EIP-191, version 0x45
  */
-export function signerOfText(text: string, signature: string): MemberId | null {
-  return signerOf(hashOfText(text), signature);
+export function recoverTextSigner(text: string, signature: string): MemberId | null {
+  return recoverSigner(hashText(text), signature);
 }
 
-/** Signs a text in the form that `signerOfText` reads. */
+/** Signs a text in the form that `recoverTextSigner` reads. */
 export function signText(wallet: Wallet, text: string): string {
-  return signedBy(wallet, hashOfText(text));
+  return signHash(wallet, hashText(text));
 }
 
-function hashOfText(text: string): Uint8Array {
+function hashText(text: string): Uint8Array {
   const bytes = utf8ToBytes(text);
   const head = utf8ToBytes(`\x19Ethereum Signed Message:\n${bytes.length}`);
   return keccak_256(concatBytes(head, bytes));

@@ -10,27 +10,27 @@ import * as TypedData from "ox/TypedData";
 import type { MemberId } from "../../consensus/state/ids.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 import type { RecoverVoter, SignVote, VoteStatement } from "../../runtime/ports.ts";
-import { domainOf, type MembershipContract, signedBy, signerOf } from "./signatures.ts";
+import { createDomain, type MembershipContract, recoverSigner, signHash } from "./signatures.ts";
 
 export function createVoteSigner(contract: MembershipContract, wallet: Wallet): SignVote {
-  return async (statement) => signedBy(wallet, voteHash(contract, statement));
+  return async (statement) => signHash(wallet, voteHash(contract, statement));
 }
 
 /** Accepts the same signatures as the contract. Never throws. */
 export function createVoteRecoverer(contract: MembershipContract): RecoverVoter {
   return async (statement, signature) =>
-    isVoteStatement(statement) ? signerOf(voteHash(contract, statement), signature) : null;
+    isVoteStatement(statement) ? recoverSigner(voteHash(contract, statement), signature) : null;
 }
 
 /** The typed data that wallets and tools need to show or sign a vote. */
 export function voteTypedData(contract: MembershipContract, statement: VoteStatement) {
-  const domain = domainOf(contract);
+  const domain = createDomain(contract);
   const [mandate, deadline] = [BigInt(statement.mandate), BigInt(statement.deadline)];
   if (statement.kind === "removal") {
-    const message = { mandate, member: addressOf(statement.member), deadline };
+    const message = { mandate, member: toAddress(statement.member), deadline };
     return { domain, types: { Removal: removal }, primaryType: "Removal", message } as const;
   }
-  const leader = addressOf(statement.leader);
+  const leader = toAddress(statement.leader);
   const message = { mandate, leader, successor: statement.successorSlot, deadline };
   const types = { NoConfidence: noConfidence };
   return { domain, types, primaryType: "NoConfidence", message } as const;
@@ -62,4 +62,4 @@ function isVoteStatement(statement: VoteStatement): boolean {
   return counts.every((count) => Number.isSafeInteger(count) && count >= 0) && slot <= 255;
 }
 
-const addressOf = (member: MemberId) => member as `0x${string}`;
+const toAddress = (member: MemberId) => member as `0x${string}`;

@@ -4,9 +4,9 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
-import { allFailed, type Endpoints, failover, isFinal } from "../endpoints/failover.ts";
-import { whenBusy } from "../endpoints/machines.ts";
-import { type Endpoint, hexCount, kindOf } from "../endpoints/rpc.ts";
+import { allFailedError, type Endpoints, failover, isFinal } from "../endpoints/failover.ts";
+import { retryWhileBusy } from "../endpoints/machines.ts";
+import { classifyError, type Endpoint, hexCount } from "../endpoints/rpc.ts";
 import type { Sent } from "./unmined.ts";
 
 export type Delivery = {
@@ -15,14 +15,14 @@ export type Delivery = {
    *
    * @throws ChainError chain.unreachable when none could; RpcRefusal when none accepted it
    */
-  handOver(raw: string): Promise<void>;
+  broadcast(raw: string): Promise<void>;
   /** The transaction's receipt; null if there is none in time. */
-  untilMined(hash: string, timeoutMs: number): Promise<NonNullable<Receipt> | null>;
+  waitForReceipt(hash: string, timeoutMs: number): Promise<NonNullable<Receipt> | null>;
 };
 
 const firstPauseMs = 10;
 const pauseMsMax = 500;
-const againEveryMs = 2_000;
+const rebroadcastEveryMs = 2_000;
 
 const receiptSchema = z.object({ status: hexCount, blockNumber: hexCount }).nullable();
 export type Receipt = z.infer<typeof receiptSchema>;
@@ -30,52 +30,56 @@ export type Receipt = z.infer<typeof receiptSchema>;
 /** @param unmined returns the lowest nonce first, because all others wait for it */
 export function createDelivery(all: readonly Endpoint[], unmined: () => readonly Sent[]): Delivery {
   const endpoints = failover(all);
-  let againMs = 0;
+  let rebroadcastMs = 0;
 
   async function sendToAll(raw: string): Promise<void> {
     const method = "eth_sendRawTransaction";
     const sends = all.map((endpoint) =>
       endpoint.call(method, [raw]).catch((error: unknown) => {
-        if (kindOf(error) !== "known") throw error;
+        if (classifyError(error) !== "known") throw error;
       }),
     );
     await Promise.any(sends).catch(({ errors }: AggregateError) => {
-      throw errors.find(isFinal) ?? allFailed(all, errors, method);
+      throw errors.find(isFinal) ?? allFailedError(all, errors, method);
     });
   }
 
-  async function untilMined(hash: string, timeoutMs: number): Promise<NonNullable<Receipt> | null> {
+  async function waitForReceipt(
+    hash: string,
+    timeoutMs: number,
+  ): Promise<NonNullable<Receipt> | null> {
     const startMs = performance.now();
     let pauseMs = firstPauseMs;
     while (performance.now() - startMs < timeoutMs) {
-      const receipt = await receiptOf(endpoints, hash);
+      const receipt = await fetchReceipt(endpoints, hash);
       if (receipt !== null) return receipt;
-      if (performance.now() - Math.max(startMs, againMs) >= againEveryMs) await handOverAgain();
+      if (performance.now() - Math.max(startMs, rebroadcastMs) >= rebroadcastEveryMs)
+        await rebroadcast();
       await pause(pauseMs);
       pauseMs = Math.min(pauseMs * 1.5, pauseMsMax);
     }
     return null;
   }
 
-  async function handOverAgain(): Promise<void> {
-    againMs = performance.now();
+  async function rebroadcast(): Promise<void> {
+    rebroadcastMs = performance.now();
     for (const { raw } of unmined()) {
       // If it was mined or replaced meanwhile, it is refused. Its receipt will show that.
-      await handOver(raw).catch(() => undefined);
+      await broadcast(raw).catch(() => undefined);
     }
   }
 
-  const handOver = (raw: string) => whenBusy(() => sendToAll(raw));
-  return { handOver, untilMined };
+  const broadcast = (raw: string) => retryWhileBusy(() => sendToAll(raw));
+  return { broadcast, waitForReceipt };
 }
 
 /** null if it is not mined, as far as the current endpoint knows. */
-async function receiptOf(endpoints: Endpoints, hash: string): Promise<Receipt> {
+async function fetchReceipt(endpoints: Endpoints, hash: string): Promise<Receipt> {
   try {
-    const answer = receiptSchema.parse(await endpoints.call("eth_getTransactionReceipt", [hash]));
-    if (answer === null) endpoints.rotate();
-    return answer;
+    const receipt = receiptSchema.parse(await endpoints.call("eth_getTransactionReceipt", [hash]));
+    if (receipt === null) endpoints.rotate();
+    return receipt;
   } catch {
-    return null; // away for a moment, or not a receipt: the next round tries again
+    return null; // unreachable for a moment, or not a receipt: the next round tries again
   }
 }

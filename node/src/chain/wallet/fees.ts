@@ -3,8 +3,8 @@
  * endpoint nor a retry can raise.
  */
 import { z } from "zod";
-import { agree } from "../endpoints/agree.ts";
-import { answerAs, type Endpoint, hexPrice } from "../endpoints/rpc.ts";
+import { readWithQuorum } from "../endpoints/agree.ts";
+import { type Endpoint, hexPrice, parseResult } from "../endpoints/rpc.ts";
 import type { Fees } from "../signed/envelope.ts";
 
 /** When a transaction is replaced, its fee may rise to at most this many times the current price. */
@@ -16,14 +16,17 @@ const pricedBlockSchema = z.object({ baseFeePerGas: hexPrice });
  * Returns a function for the current fees: the median of the endpoints' prices, as a single endpoint could make the
  * wallet spend everything. A slow endpoint counts with its last price.
  */
-export function feeKeeper(endpoints: readonly Endpoint[], quorum: number): () => Promise<Fees> {
+export function createFeeEstimator(
+  endpoints: readonly Endpoint[],
+  quorum: number,
+): () => Promise<Fees> {
   const byEndpoint = new Map<Endpoint, Fees>();
   return async () => {
-    await agree(endpoints, quorum, {
-      ask: async (endpoint) => byEndpoint.set(endpoint, await feesAt(endpoint)),
-      keyOf: () => "an answer of any kind",
+    await readWithQuorum(endpoints, quorum, {
+      query: async (endpoint) => byEndpoint.set(endpoint, await fetchFees(endpoint)),
+      toKey: () => "an answer of any kind",
     }).catch((error: unknown) => {
-      // For a transaction, one endpoint that answers is enough.
+      // For a transaction, one endpoint that responds is enough.
       if (byEndpoint.size === 0) throw error;
     });
     const ascending = [...byEndpoint.values()].sort((a, b) =>
@@ -35,20 +38,20 @@ export function feeKeeper(endpoints: readonly Endpoint[], quorum: number): () =>
   };
 }
 
-async function feesAt(endpoint: Endpoint): Promise<Fees> {
+async function fetchFees(endpoint: Endpoint): Promise<Fees> {
   const [block, tip] = await Promise.all([
     endpoint.call("eth_getBlockByNumber", ["latest", false]),
     endpoint.call("eth_maxPriorityFeePerGas", []),
   ]);
-  const { baseFeePerGas } = answerAs(pricedBlockSchema, block, "eth_getBlockByNumber");
+  const { baseFeePerGas } = parseResult(pricedBlockSchema, block, "eth_getBlockByNumber");
   const baseFee = BigInt(baseFeePerGas);
-  const priority = BigInt(answerAs(hexPrice, tip, "eth_maxPriorityFeePerGas"));
+  const priority = BigInt(parseResult(hexPrice, tip, "eth_maxPriorityFeePerGas"));
   // Twice the base fee is enough for five full blocks in a row (EIP-1559: 12.5 % per block).
   return { maxFeePerGas: 2n * baseFee + priority, maxPriorityFeePerGas: priority };
 }
 
 /** @param max in wei per gas. A transaction below the current price is mined once prices have fallen. */
-export function within(max: bigint, { maxFeePerGas, maxPriorityFeePerGas }: Fees): Fees {
+export function capFees(max: bigint, { maxFeePerGas, maxPriorityFeePerGas }: Fees): Fees {
   const lower = (price: bigint) => (price < max ? price : max);
   return { maxFeePerGas: lower(maxFeePerGas), maxPriorityFeePerGas: lower(maxPriorityFeePerGas) };
 }
@@ -60,13 +63,14 @@ export function within(max: bigint, { maxFeePerGas, maxPriorityFeePerGas }: Fees
  * @param max in wei per gas
  * @returns null when that exceeds `max`, or is so far above the current price that the fee cannot be the problem
  */
-export function replacing(before: Fees, now: Fees, max: bigint): Fees | null {
+export function replacementFees(before: Fees, now: Fees, max: bigint): Fees | null {
   const raised = (price: bigint) => price + price / 4n + 1n;
   const higher = (a: bigint, b: bigint) => (a > b ? a : b);
   const fees = {
     maxFeePerGas: higher(raised(before.maxFeePerGas), now.maxFeePerGas),
     maxPriorityFeePerGas: higher(raised(before.maxPriorityFeePerGas), now.maxPriorityFeePerGas),
   };
-  const isDear = fees.maxFeePerGas > max || fees.maxFeePerGas > now.maxFeePerGas * overMarketMax;
-  return isDear ? null : fees;
+  const isTooExpensive =
+    fees.maxFeePerGas > max || fees.maxFeePerGas > now.maxFeePerGas * overMarketMax;
+  return isTooExpensive ? null : fees;
 }

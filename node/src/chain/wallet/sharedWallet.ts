@@ -7,11 +7,11 @@ import type { Mined, Outgoing } from "../../framework/service.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 import type { SharedWallet, SignedTransaction } from "../../runtime/hosting/sharedWallet.ts";
 import { failover } from "../endpoints/failover.ts";
-import { answerAs, type Endpoint, hexCount } from "../endpoints/rpc.ts";
+import { type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
 import { type Fees, signTransaction } from "../signed/envelope.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
-import { feeKeeper, replacing, within } from "./fees.ts";
+import { capFees, createFeeEstimator, replacementFees } from "./fees.ts";
 
 export type SharedWalletOptions = {
   readonly endpoints: readonly Endpoint[];
@@ -23,41 +23,44 @@ export type SharedWalletOptions = {
 };
 
 /** @param open creates an endpoint of another chain */
-export function sharedWallets(
+export function createSharedWallets(
   own: SharedWalletOptions,
   open: (url: string, position: number) => Endpoint,
 ): (wallet: Wallet, rpcUrls?: readonly string[]) => Promise<SharedWallet> {
-  const walletOnOwn = walletsOn(own, null);
+  const walletOnOwn = createWalletFactory(own, null);
   const others = new Map<string, Promise<typeof walletOnOwn>>();
 
   async function openOther(urls: readonly string[]): Promise<typeof walletOnOwn> {
     const endpoints = urls.map(open);
-    const answer = await failover(endpoints).call("eth_chainId", []);
-    const chainId = Number(answerAs(hexCount, answer, "eth_chainId"));
+    const response = await failover(endpoints).call("eth_chainId", []);
+    const chainId = Number(parseResult(hexCount, response, "eth_chainId"));
     // Nonces are the same if other endpoints lead to the same chain.
     if (chainId === own.chainId) return walletOnOwn;
-    return walletsOn({ ...own, endpoints, currentFees: feeKeeper(endpoints, 1), chainId }, chainId);
+    return createWalletFactory(
+      { ...own, endpoints, currentFees: createFeeEstimator(endpoints, 1), chainId },
+      chainId,
+    );
   }
 
   return async (wallet, rpcUrls) => {
     if (rpcUrls === undefined) return walletOnOwn(wallet);
     const name = rpcUrls.join();
-    const walletThere = others.get(name) ?? openOther(rpcUrls);
-    others.set(name, walletThere);
-    walletThere.catch(() => others.delete(name));
-    return (await walletThere)(wallet);
+    const factory = others.get(name) ?? openOther(rpcUrls);
+    others.set(name, factory);
+    factory.catch(() => others.delete(name));
+    return (await factory)(wallet);
   };
 }
 
-function walletsOn(
+function createWalletFactory(
   options: SharedWalletOptions,
   chain: SharedWallet["chain"],
 ): (wallet: Wallet) => SharedWallet {
   const endpoints = failover(options.endpoints);
   const delivery = createDelivery(options.endpoints, () => []);
 
-  async function priced(wallet: Wallet, outgoing: Outgoing) {
-    const request = { from: wallet.address, ...requestOf(outgoing) };
+  async function estimateCost(wallet: Wallet, outgoing: Outgoing) {
+    const request = { from: wallet.address, ...toCallRequest(outgoing) };
     const [estimate, market, code] = await Promise.all([
       endpoints.call("eth_estimateGas", [request]),
       options.currentFees(),
@@ -66,14 +69,14 @@ function walletsOn(
     // The transaction would succeed, but do nothing.
     if (code === "0x") {
       throw new Error(
-        `${request.to} is no contract on chain ${options.chainId}: expected one to call`,
+        `${request.to} is not a contract on chain ${options.chainId}: expected one to call`,
       );
     }
-    const gas = (BigInt(answerAs(hexCount, estimate, "eth_estimateGas")) * 12n) / 10n;
+    const gas = (BigInt(parseResult(hexCount, estimate, "eth_estimateGas")) * 12n) / 10n;
     return { gas, market, feeMax: options.costMax / gas };
   }
 
-  function signedBy(
+  function signOutgoing(
     wallet: Wallet,
     outgoing: Outgoing,
     gas: bigint,
@@ -81,7 +84,7 @@ function walletsOn(
     fees: Fees,
   ): SignedTransaction {
     const { chainId } = options;
-    const { to, data, value } = requestOf(outgoing);
+    const { to, data, value } = toCallRequest(outgoing);
     const unsigned = { chainId, to, data, value: BigInt(value), gas, nonce, fees };
     const { raw, hash } = signTransaction(wallet, unsigned);
     const { maxFeePerGas, maxPriorityFeePerGas } = fees;
@@ -98,20 +101,20 @@ function walletsOn(
     address: wallet.address,
     chain,
     async sign(outgoing, nonceMin) {
-      const { gas, market, feeMax } = await priced(wallet, outgoing);
+      const { gas, market, feeMax } = await estimateCost(wallet, outgoing);
       const count = await endpoints.call("eth_getTransactionCount", [wallet.address, "latest"]);
-      const mined = Number(answerAs(hexCount, count, "eth_getTransactionCount"));
+      const mined = Number(parseResult(hexCount, count, "eth_getTransactionCount"));
       const nonce = Math.max(nonceMin, mined);
-      return signedBy(wallet, outgoing, gas, nonce, within(feeMax, market));
+      return signOutgoing(wallet, outgoing, gas, nonce, capFees(feeMax, market));
     },
     async raiseFee(outgoing, before) {
-      const { gas, market, feeMax } = await priced(wallet, outgoing);
-      const fees = replacing(feesOf(before), market, feeMax);
+      const { gas, market, feeMax } = await estimateCost(wallet, outgoing);
+      const fees = replacementFees(parseFees(before), market, feeMax);
       if (fees === null) {
         const why = `${before.hash} waits for its block, and a higher price would not help it`;
         throw new ChainError({ code: "chain.congested", waiting: 1 }, why);
       }
-      return signedBy(wallet, outgoing, gas, before.nonce, fees);
+      return signOutgoing(wallet, outgoing, gas, before.nonce, fees);
     },
     send: (signed) => sendAny(delivery, signed, options.minedTimeoutMs),
   });
@@ -125,12 +128,12 @@ async function sendAny(
   const last = signed.at(-1);
   if (last === undefined) return null;
   // If one of them is mined already, this is refused. Its receipt will show that.
-  const refusal = await delivery.handOver(last.raw).then(
+  const refusal = await delivery.broadcast(last.raw).then(
     () => null,
     (error: unknown) => error,
   );
   const waits = signed.map(async ({ hash }) => {
-    const receipt = await delivery.untilMined(hash, refusal === null ? timeoutMs : refusedMs);
+    const receipt = await delivery.waitForReceipt(hash, refusal === null ? timeoutMs : refusedMs);
     if (receipt === null) throw new Error(`${hash} is in no block`);
     const succeeded = BigInt(receipt.status) === 1n;
     return { hash, block: Number(receipt.blockNumber), succeeded };
@@ -143,7 +146,7 @@ async function sendAny(
 /** Timeout for a receipt that should already exist. */
 const refusedMs = 2_000;
 
-function requestOf({ to, data = "0x", value = "0" }: Outgoing) {
+function toCallRequest({ to, data = "0x", value = "0" }: Outgoing) {
   if (!/^0x[0-9a-fA-F]{40}$/.test(to)) throw new Error(`to: expected an address, got "${to}"`);
   if (!/^0x(?:[0-9a-fA-F]{2})*$/.test(data)) throw new Error("data: expected 0x and hex digits");
   if (!/^[0-9]{1,78}$/.test(value))
@@ -152,6 +155,6 @@ function requestOf({ to, data = "0x", value = "0" }: Outgoing) {
   return { to: to as `0x${string}`, data: data as `0x${string}`, value: hex };
 }
 
-function feesOf({ maxFeePerGas, maxPriorityFeePerGas }: SignedTransaction): Fees {
+function parseFees({ maxFeePerGas, maxPriorityFeePerGas }: SignedTransaction): Fees {
   return { maxFeePerGas: BigInt(maxFeePerGas), maxPriorityFeePerGas: BigInt(maxPriorityFeePerGas) };
 }

@@ -6,15 +6,15 @@
  */
 import type { Wallet } from "../../runtime/attestation.ts";
 import type { ChainFault, Count } from "../../runtime/ports.ts";
-import { refusalOf } from "../contract/refusal.ts";
+import { toChainError } from "../contract/refusal.ts";
 import { type Endpoints, failover } from "../endpoints/failover.ts";
-import { answerAs, type Endpoint, hexCount } from "../endpoints/rpc.ts";
+import { type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import { ChainError, reverted } from "../errors.ts";
 import { type Fees, signTransaction } from "../signed/envelope.ts";
 import { createDelivery } from "./delivery.ts";
-import { within } from "./fees.ts";
+import { capFees } from "./fees.ts";
 import type { Funds } from "./funds.ts";
-import { type Sent, unminedOf } from "./unmined.ts";
+import { type Sent, trackUnmined } from "./unmined.ts";
 
 export type ContractCall = {
   /** The name of the contract's function, for messages and counters. */
@@ -55,7 +55,7 @@ const weiPerGwei = 1_000_000_000n;
 export function createSender(options: SenderOptions): (call: ContractCall) => Promise<void> {
   const { wallet, contract, chainId, count, minedTimeoutMs, funds } = options;
   const endpoints = failover(options.endpoints);
-  const unmined = unminedOf(endpoints, wallet.address);
+  const unmined = trackUnmined(endpoints, wallet.address);
   const delivery = createDelivery(options.endpoints, unmined.all);
   let queue: Promise<unknown> = Promise.resolve();
 
@@ -63,56 +63,61 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
     let sent: Sent | undefined;
     function end(outcome: string): void {
       count("chain_transactions_total", { call: call.name, outcome });
-      funds.noteEnded({ call: call.name, outcome, hash: sent?.hash ?? null, endedMs: Date.now() });
+      funds.recordTransaction({
+        call: call.name,
+        outcome,
+        hash: sent?.hash ?? null,
+        endedMs: Date.now(),
+      });
     }
     try {
       const turn = queue.then(() => submit(call));
       queue = turn.catch(() => undefined);
       sent = await turn;
       await settle(call, sent);
-      funds.noteFailure(null);
+      funds.recordFailure(null);
       end("mined");
     } catch (error) {
       endpoints.rotate();
-      const refusal = refusalOf(call.name, error);
+      const refusal = toChainError(call.name, error);
       const outcome = outcomes[refusal.fault.code];
       end(outcome);
       // If the contract does not need the call, this is not a problem of the wallet.
-      if (outcome !== "reverted") funds.noteFailure(refusal.message);
+      if (outcome !== "reverted") funds.recordFailure(refusal.message);
       throw refusal;
     }
   }
 
   async function submit(call: ContractCall): Promise<Sent> {
     const [gas, market, counts] = await Promise.all([
-      gasFor(endpoints, requestOf(call)),
+      estimateGas(endpoints, toCallRequest(call)),
       options.currentFees(),
       unmined.count(),
     ]);
     const feeMax = options.costMax / gas;
     const cost = gas * market.maxFeePerGas;
-    funds.noteCeiling(cost > options.costMax ? tooDear(call, cost, options) : null);
-    const priced = unmined.next(counts, within(feeMax, market), feeMax);
+    funds.recordFeeCap(cost > options.costMax ? formatFeeCapWarning(call, cost, options) : null);
+    const priced = unmined.next(counts, capFees(feeMax, market), feeMax);
     const to = contract as `0x${string}`;
     const signed = signTransaction(wallet, { chainId, to, data: call.data, gas, ...priced });
-    await delivery.handOver(signed.raw);
+    await delivery.broadcast(signed.raw);
     const sent = { ...signed, ...priced };
     unmined.sent(sent);
     return sent;
   }
 
   async function settle(call: ContractCall, sent: Sent): Promise<void> {
-    const receipt = await delivery.untilMined(sent.hash, minedTimeoutMs);
+    const receipt = await delivery.waitForReceipt(sent.hash, minedTimeoutMs);
     if (receipt === null) {
       unmined.overdue(sent);
       throw notMined(call, sent.hash, minedTimeoutMs);
     }
     unmined.settled(sent);
     if (BigInt(receipt.status) === 1n) return;
-    throw await whyReverted(endpoints, call.name, requestOf(call), receipt.blockNumber);
+    throw await explainRevert(endpoints, call.name, toCallRequest(call), receipt.blockNumber);
   }
 
-  function requestOf({ data }: ContractCall): CallRequest {
+  function toCallRequest({ data }: ContractCall): CallRequest {
     return { from: wallet.address, to: contract, data };
   }
 
@@ -131,14 +136,14 @@ const outcomes = {
 } as const satisfies Record<ChainFault["code"], string>;
 
 /** Simulates the call. One that would fail is not sent, so a lost race costs nothing. */
-async function gasFor(endpoints: Endpoints, request: CallRequest): Promise<bigint> {
+async function estimateGas(endpoints: Endpoints, request: CallRequest): Promise<bigint> {
   const method = "eth_estimateGas";
-  const gas = BigInt(answerAs(hexCount, await endpoints.call(method, [request]), method));
+  const gas = BigInt(parseResult(hexCount, await endpoints.call(method, [request]), method));
   return (gas * 12n) / 10n + gasReserve;
 }
 
 /** A receipt gives no reason, but the same call on the state of its block does. */
-async function whyReverted(
+async function explainRevert(
   endpoints: Endpoints,
   name: string,
   request: CallRequest,
@@ -148,7 +153,7 @@ async function whyReverted(
     await endpoints.call("eth_call", [request, blockNumber]);
     return reverted(name, "for a reason that has passed since");
   } catch (error) {
-    const refusal = refusalOf(name, error);
+    const refusal = toChainError(name, error);
     return refusal.fault.code === "chain.reverted" ? refusal : reverted(name, refusal.message);
   }
 }
@@ -160,7 +165,11 @@ function notMined({ name }: ContractCall, transactionHash: string, waitedMs: num
   );
 }
 
-function tooDear({ name }: ContractCall, cost: bigint, { costMax }: SenderOptions): string {
-  const [costText, most] = [cost, costMax].map((wei) => `${wei / weiPerGwei} gwei`);
-  return `${name} may cost ${costText} at present, but TRANSACTION_GWEI_MAX is ${most}: it bids no more, and may wait`;
+function formatFeeCapWarning(
+  { name }: ContractCall,
+  cost: bigint,
+  { costMax }: SenderOptions,
+): string {
+  const [costText, maxText] = [cost, costMax].map((wei) => `${wei / weiPerGwei} gwei`);
+  return `${name} may cost ${costText} at present, but TRANSACTION_GWEI_MAX is ${maxText}: it bids no more, and may wait`;
 }

@@ -6,10 +6,10 @@
  */
 
 import type { Endpoints } from "../endpoints/failover.ts";
-import { answerAs, hexCount } from "../endpoints/rpc.ts";
+import { hexCount, parseResult } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
 import type { Fees } from "../signed/envelope.ts";
-import { replacing } from "./fees.ts";
+import { replacementFees } from "./fees.ts";
 
 export type Priced = { readonly nonce: number; readonly fees: Fees };
 export type Sent = Priced & { readonly hash: `0x${string}`; readonly raw: `0x${string}` };
@@ -43,7 +43,7 @@ export type Unmined = {
 /** Less than nodes accept from one account, and enough for all calls of one member within a few blocks. */
 const unminedMax = 8;
 
-export function unminedOf(endpoints: Endpoints, wallet: string): Unmined {
+export function trackUnmined(endpoints: Endpoints, wallet: string): Unmined {
   const unmined = new Map<number, Sent>();
   const overdue = new Set<Sent>();
 
@@ -55,11 +55,11 @@ export function unminedOf(endpoints: Endpoints, wallet: string): Unmined {
   function next({ mined, pending }: Counts, now: Fees, feeMax: bigint): Priced {
     for (const nonce of unmined.keys()) if (nonce < mined) forget(nonce);
     const lastOverdue = Math.max(...[...overdue].map(({ nonce }) => nonce), -1);
-    // Start with the lowest nonce, because all others wait for it. A former boot may have sent it.
+    // Start with the lowest nonce, because all others wait for it. An earlier boot may have sent it.
     for (let nonce = mined; nonce <= lastOverdue; nonce += 1) {
-      const standing = unmined.get(nonce);
-      if (standing === undefined) return { nonce, fees: now };
-      const fees = overdue.has(standing) ? replacing(standing.fees, now, feeMax) : null;
+      const existing = unmined.get(nonce);
+      if (existing === undefined) return { nonce, fees: now };
+      const fees = overdue.has(existing) ? replacementFees(existing.fees, now, feeMax) : null;
       if (fees !== null) return { nonce, fees };
     }
     if (unmined.size >= unminedMax) throw congested(unmined.size);
@@ -71,7 +71,7 @@ export function unminedOf(endpoints: Endpoints, wallet: string): Unmined {
 
   async function countAt(tag: "latest" | "pending"): Promise<number> {
     const method = "eth_getTransactionCount";
-    return Number(answerAs(hexCount, await endpoints.call(method, [wallet, tag]), method));
+    return Number(parseResult(hexCount, await endpoints.call(method, [wallet, tag]), method));
   }
 
   function forget(nonce: number): void {

@@ -8,6 +8,7 @@ import type { Steps } from "../../store/steps.ts";
 import { codes } from "../http2/frames.ts";
 import { literal } from "../http2/hpack.ts";
 import {
+  countQueuedBytes,
   finish,
   messageHeadBytes,
   reply,
@@ -15,7 +16,6 @@ import {
   reset,
   type Stream,
   send,
-  waitingBytesOf,
   writeMessageHead,
 } from "../http2/stream.ts";
 import type { Failure } from "./context.ts";
@@ -147,7 +147,7 @@ export function sendMessage(channel: ReplyChannel, message: Uint8Array): boolean
   if (send(stream, frameMessage(message))) return true;
   sendBacklog.track(stream, {
     address: stream.wire.address,
-    bytes: waitingBytesOf(stream),
+    bytes: countQueuedBytes(stream),
     disconnect: () => reset(stream, codes.internal),
   });
   return false;

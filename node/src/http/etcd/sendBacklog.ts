@@ -5,10 +5,10 @@
  * resume the watch from where it stood, so they miss nothing.
  */
 import type { ServerResponse } from "node:http";
-import { networkOf } from "../load/fairQueue.ts";
+import { toClientNetwork } from "../load/fairQueue.ts";
 
 export type BacklogEntry = {
-  /** The client's network, from `networkOf`. */
+  /** The client's network, from `toClientNetwork`. */
   readonly address: string;
   /** All bytes that are held for the client now. */
   readonly bytes: number;
@@ -89,7 +89,7 @@ export function send(
   };
   const why = new Error("the client did not take its answers");
   const isFirst = track(response, {
-    address: networkOf(response.socket?.remoteAddress),
+    address: toClientNetwork(response.socket?.remoteAddress),
     bytes: response.writableLength,
     disconnect: () => response.destroy(why),
   });

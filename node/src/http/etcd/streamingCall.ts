@@ -1,7 +1,7 @@
 /** A gRPC call with several messages: a watch, a lease that is kept alive, a snapshot. */
 import { decode, encodeView } from "../../stateMachine/etcd/wire.ts";
 import { codes } from "../http2/frames.ts";
-import { listen, pause, reset, resume, type Stream, waitingBytesOf } from "../http2/stream.ts";
+import { countQueuedBytes, listen, pause, reset, resume, type Stream } from "../http2/stream.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
 import { type Failure, toFailure } from "./context.ts";
@@ -66,7 +66,7 @@ export function openStreamingCall(
       signal,
       disconnect: () => reset(stream, codes.internal),
       progress() {
-        const waitingBytes = waitingBytesOf(stream);
+        const waitingBytes = countQueuedBytes(stream);
         return waitingBytes === 0 ? null : (long?.sentBytes() ?? 0) - waitingBytes;
       },
       send,

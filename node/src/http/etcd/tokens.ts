@@ -22,7 +22,7 @@ import { authSecretCommand, headerResponse } from "../../stateMachine/etcd/schem
 import { type Bytes, toBytes } from "../../store/bytes.ts";
 import { findCertificateUser } from "../credentials/certificate.ts";
 import { credentialLifetimeMs, isUnexpired } from "../credentials/lifetime.ts";
-import { connectionOf } from "../streamSocket.ts";
+import { getConnection } from "../streamSocket.ts";
 import type { Call } from "./context.ts";
 import { executeCommand } from "./method.ts";
 import { type Credentials, verifyPassword } from "./passwords.ts";
@@ -182,7 +182,7 @@ export function getRequestCredentials(
   { authorization: token, origin }: Headers,
   socket: unknown,
 ): RequestCredentials {
-  return { token, socket: origin === undefined ? connectionOf(socket) : null };
+  return { token, socket: origin === undefined ? getConnection(socket) : null };
 }
 
 /**

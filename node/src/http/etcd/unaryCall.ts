@@ -5,12 +5,12 @@ import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { decode, encodeSteps } from "../../stateMachine/etcd/wire.ts";
 import { codes } from "../http2/frames.ts";
 import {
+  countQueuedBytes,
   type Listener,
   listen,
   messageHeadBytes,
   reset,
   type Stream,
-  waitingBytesOf,
 } from "../http2/stream.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
@@ -125,7 +125,7 @@ export class UnaryCall implements Listener, Reader, ResponseConsumer {
 
   progress(): number | null {
     return this.isEnded
-      ? (this.long?.sentBytes() ?? 0) - waitingBytesOf(this.channel.stream)
+      ? (this.long?.sentBytes() ?? 0) - countQueuedBytes(this.channel.stream)
       : null;
   }
 

@@ -8,7 +8,7 @@ import { decodeHuffman } from "./huffman.ts";
 export type Header = readonly [name: string, value: string];
 export type Headers = readonly Header[];
 
-export function headerOf(headers: Headers, name: string): string | undefined {
+export function findHeader(headers: Headers, name: string): string | undefined {
   for (const header of headers) if (header[0] === name) return header[1];
   return undefined;
 }
@@ -16,7 +16,7 @@ export function headerOf(headers: Headers, name: string): string | undefined {
 /** The dynamic table of this connection. Its size never exceeds `sizeMax`. */
 export type Table = { readonly entries: Header[]; size: number; sizeMax: number };
 
-/** The size for both directions, unless a setting says another. */
+/** The size for both directions, unless a setting changes it. */
 export const tableBytesMax = 4_096;
 /** Counted for each header besides its text (§4.1). */
 const overheadBytes = 32;
@@ -46,23 +46,23 @@ export function decodeHeaders(table: Table, bytes: Buffer): Headers | null {
   while (block.at < bytes.length) {
     const first = bytes[block.at] ?? 0;
     if (first >> 5 === 1) {
-      if (listedBytes > 0) throw new CompressionError("the table changes amid headers");
+      if (listedBytes > 0) throw new CompressionError("table size update after the first header");
       resize(table, readInteger(block, 5));
       continue;
     }
     const header = first >= 128 ? entryAt(table, readInteger(block, 7)) : readLiteral(table, block);
-    listedBytes += sizeOf(header);
+    listedBytes += entrySize(header);
     if (listedBytes <= headersBytesMax) headers.push(header);
   }
   return listedBytes > headersBytesMax ? null : headers;
 }
 
 function readLiteral(table: Table, block: Block): Header {
-  const isKept = (block.bytes[block.at] ?? 0) >= 64;
-  const index = readInteger(block, isKept ? 6 : 4);
+  const isIndexed = (block.bytes[block.at] ?? 0) >= 64;
+  const index = readInteger(block, isIndexed ? 6 : 4);
   const name = index === 0 ? readText(block) : entryAt(table, index)[0];
   const header: Header = [name, readText(block)];
-  if (isKept) add(table, header);
+  if (isIndexed) add(table, header);
   return header;
 }
 
@@ -75,10 +75,10 @@ function entryAt({ entries }: Table, index: number): Header {
   return entry;
 }
 
-const sizeOf = (header: Header) => header[0].length + header[1].length + overheadBytes;
+const entrySize = (header: Header) => header[0].length + header[1].length + overheadBytes;
 
 function add(table: Table, header: Header): void {
-  const size = sizeOf(header);
+  const size = entrySize(header);
   evict(table, table.sizeMax - size);
   if (size > table.sizeMax) return;
   table.entries.push(header);
@@ -96,15 +96,15 @@ function evict(table: Table, sizeMax: number): void {
   while (table.size > sizeMax) {
     const oldest = table.entries.shift();
     if (oldest === undefined) return;
-    table.size -= sizeOf(oldest);
+    table.size -= entrySize(oldest);
   }
 }
 
 /** Reads an integer: from the low bits of the first byte, then from seven bits of each further byte (§5.1). */
 function readInteger(block: Block, bits: number): number {
-  const most = (1 << bits) - 1;
-  let value = readByte(block) & most;
-  if (value < most) return value;
+  const prefixMax = (1 << bits) - 1;
+  let value = readByte(block) & prefixMax;
+  if (value < prefixMax) return value;
   for (let scale = 1; scale <= 2 ** 21; scale *= 128) {
     const byte = readByte(block);
     value += (byte & 127) * scale;
@@ -121,29 +121,29 @@ function readByte(block: Block): number {
 }
 
 function readText(block: Block): string {
-  const isCoded = (block.bytes[block.at] ?? 0) >= 128;
+  const isHuffman = (block.bytes[block.at] ?? 0) >= 128;
   const length = readInteger(block, 7);
   const start = block.at;
   block.at += length;
   if (block.at > block.bytes.length) throw new CompressionError("the headers end too early");
-  if (!isCoded) return block.bytes.toString("latin1", start, block.at);
+  if (!isHuffman) return block.bytes.toString("latin1", start, block.at);
   const text = decodeHuffman(block.bytes.subarray(start, block.at));
-  if (text === null) throw new CompressionError("a text is not in the code");
+  if (text === null) throw new CompressionError("invalid Huffman code");
   return text;
 }
 
 /**
- * Goes before the next headers to a client that wants a table below the usual size (RFC 7541 §4.2). It says that this
- * side uses none, which is so from the start.
+ * Precedes the next headers to a client that wants a table below the default size (RFC 7541 §4.2). It declares that
+ * this side uses no table, which is true from the start.
  */
-export const noTable = Buffer.from([0x20]);
+export const zeroTableSizeUpdate = Buffer.from([0x20]);
 
 /** Encodes a header without the table. Both texts have to be ASCII. */
 export function literal(name: string, value: string): Buffer {
-  return Buffer.concat([Buffer.from([0]), uncoded(name), uncoded(value)]);
+  return Buffer.concat([Buffer.from([0]), encodeRawString(name), encodeRawString(value)]);
 }
 
-function uncoded(text: string): Buffer {
+function encodeRawString(text: string): Buffer {
   const length = text.length < 127 ? [text.length] : [127];
   let rest = text.length - 127;
   for (; rest >= 128; rest = Math.floor(rest / 128)) length.push((rest % 128) + 128);

@@ -20,19 +20,19 @@ const [lengthMin, lengthMax] = [5, 30];
 
 /** The codes of one length: `symbols[code - first]`. */
 type Row = { readonly first: number; readonly symbols: readonly number[] };
-const rows = rowsOf(lengths);
+const rows = buildRows(lengths);
 
-function rowsOf(all: string): readonly Row[] {
-  const made: Row[] = [];
+function buildRows(all: string): readonly Row[] {
+  const built: Row[] = [];
   let first = 0;
   for (let length = 0; length <= lengthMax; length += 1) {
     const symbols = [...all].flatMap((digit, symbol) =>
       Number.parseInt(digit, 36) === length ? [symbol] : [],
     );
-    made.push({ first, symbols });
+    built.push({ first, symbols });
     first = (first + symbols.length) * 2;
   }
-  return made;
+  return built;
 }
 
 /** @returns one character for each byte; null if the bytes are not valid in this code */

@@ -1,5 +1,5 @@
 /**
- * Adapts how many calls may be open at once: as many as are answered in good time.
+ * Adapts how many calls may be open at once: as many as can be served without queueing for long.
  *
  * The limit reacts to a standing queue, which is detected as in CoDel: a burst lengthens some waits in an interval, but
  * a queue that never empties lengthens even the shortest one. Then the limit falls by a share. If calls are refused
@@ -10,8 +10,8 @@
 
 export type ConcurrencyBounds = {
   readonly callsMin: number;
-  /** The limit at the start. A node that meets a crowd right away raises it from there. */
-  readonly callsFirst: number;
+  /** The initial limit. A node that is under heavy load from the start raises it from there. */
+  readonly callsInitial: number;
   readonly callsMax: number;
   /** If even the shortest wait is above this, there is a standing queue. */
   readonly targetMs: number;
@@ -19,17 +19,17 @@ export type ConcurrencyBounds = {
 };
 
 /**
- * How a call ended: it was answered; it was refused because the leader's queues are full; or there was no leader, which
- * no queue is to blame for.
+ * How a call ended: it got its response; it was refused because the leader's queues are full; or there was no leader,
+ * which says nothing about queues.
  */
-export type Ending = "answered" | "turned-away" | "leaderless";
+export type CallOutcome = "answered" | "turned-away" | "leaderless";
 
 export type ConcurrencyLimit = {
   /** Whether one more call may begin. A refusal is noted. */
-  hasRoom(): boolean;
-  begin(): void;
-  end(sinceMs: number, ending: Ending): void;
-  underWay(): number;
+  hasCapacity(): boolean;
+  start(): void;
+  end(sinceMs: number, outcome: CallOutcome): void;
+  inFlight(): number;
   allowed(): number;
 };
 
@@ -40,41 +40,41 @@ export function createConcurrencyLimit(
   limits: ConcurrencyBounds,
   nowMs: () => number,
 ): ConcurrencyLimit {
-  const { callsMin, callsFirst, callsMax, targetMs, intervalMs } = limits;
-  let allowed = callsFirst;
-  let underWay = 0;
+  const { callsMin, callsInitial, callsMax, targetMs, intervalMs } = limits;
+  let allowed = callsInitial;
+  let inFlight = 0;
   let intervalSinceMs = nowMs();
   let shortestMs = Number.POSITIVE_INFINITY;
-  let turnedAway = false;
+  let wasOverloaded = false;
   let refused = false;
 
   function adjust(now: number): void {
     const isStanding = shortestMs > targetMs && shortestMs !== Number.POSITIVE_INFINITY;
-    if (isStanding || turnedAway) allowed = Math.max(callsMin, Math.floor(allowed * shrinkBy));
+    if (isStanding || wasOverloaded) allowed = Math.max(callsMin, Math.floor(allowed * shrinkBy));
     else if (refused) allowed = Math.min(callsMax, Math.ceil(allowed * growBy));
     intervalSinceMs = now;
     shortestMs = Number.POSITIVE_INFINITY;
-    turnedAway = false;
+    wasOverloaded = false;
     refused = false;
   }
 
   return {
-    hasRoom() {
-      if (underWay < allowed) return true;
+    hasCapacity() {
+      if (inFlight < allowed) return true;
       refused = true;
       return false;
     },
-    begin() {
-      underWay += 1;
+    start() {
+      inFlight += 1;
     },
-    end(sinceMs, ending) {
-      underWay -= 1;
+    end(sinceMs, outcome) {
+      inFlight -= 1;
       const now = nowMs();
-      if (ending === "turned-away") turnedAway = true;
-      else if (ending === "answered") shortestMs = Math.min(shortestMs, now - sinceMs);
+      if (outcome === "turned-away") wasOverloaded = true;
+      else if (outcome === "answered") shortestMs = Math.min(shortestMs, now - sinceMs);
       if (now - intervalSinceMs >= intervalMs) adjust(now);
     },
-    underWay: () => underWay,
+    inFlight: () => inFlight,
     allowed: () => allowed,
   };
 }

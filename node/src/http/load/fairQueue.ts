@@ -1,54 +1,57 @@
 /**
- * Runs slow work that strangers may cause: one piece at a time, in turns.
+ * Runs slow work that unauthenticated clients can cause: one task at a time, in turns.
  *
  * Each address has its turn, and within it one of the names that are requested from there. So a flood only delays
- * requests from the same address for the same name. Among those the newest is next, so that a crowd that came at once
- * does not keep out later requests.
+ * requests from the same address for the same name. Among those the newest is next, so that a burst of requests does
+ * not keep out later requests.
  */
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { createRoundRobin } from "./roundRobin.ts";
 
 export type Requester = {
-  /** The client's network, from `networkOf`. */
+  /** The client's network, from `toClientNetwork`. */
   readonly address: string;
   readonly name: string;
   /** Once it is aborted, the work is not done. */
   readonly signal: Pick<AbortSignal, "aborted">;
 };
 
-/** @throws by its promise: CallError overloaded; what `work` throws */
-export type FairQueue = <Result>(asker: Requester, work: () => Promise<Result>) => Promise<Result>;
+/** Rejects with CallError overloaded; what `work` throws */
+export type FairQueue = <Result>(
+  requester: Requester,
+  work: () => Promise<Result>,
+) => Promise<Result>;
 
-type Piece = { readonly begin: () => Promise<void>; readonly refuse: (error: Error) => void };
+type Task = { readonly run: () => Promise<void>; readonly refuse: (error: Error) => void };
 
 /** @param waitingMax beyond it, a request from whoever has the most waiting is refused */
 export function createFairQueue(waitingMax: number): FairQueue {
-  const waiting = createRoundRobin<string, Piece>();
+  const waiting = createRoundRobin<string, Task>();
   let isBusy = false;
 
-  async function goOn(): Promise<void> {
+  async function drain(): Promise<void> {
     isBusy = true;
-    while (waiting.size() > 0) await waiting.next((pieces) => pieces.pop())?.begin();
+    while (waiting.size() > 0) await waiting.next((tasks) => tasks.pop())?.run();
     isBusy = false;
   }
 
   return ({ address, name, signal }, work) =>
     new Promise((resolve, reject) => {
-      const begin = async (): Promise<void> => {
+      const run = async (): Promise<void> => {
         if (signal.aborted) reject(overloaded("the request expired in the queue"));
         else await work().then(resolve, reject);
       };
-      waiting.add(address, name, { begin, refuse: reject });
+      waiting.add(address, name, { run, refuse: reject });
       if (waiting.size() > waitingMax) {
         const refusal = overloaded(`${waitingMax} such requests are waiting already`);
-        waiting.takeFromGreediest()?.refuse(refusal);
+        waiting.takeFromLargest()?.refuse(refusal);
       }
-      if (!isBusy) void goOn();
+      if (!isBusy) void drain();
     });
 }
 
 /** The client's network: the address, or for IPv6 its first 64 bits, because one client usually has them all. */
-export function networkOf(address = ""): string {
+export function toClientNetwork(address = ""): string {
   if (!address.includes(":") || address.includes(".")) return address;
   const [head = ""] = address.split("::");
   return head.split(":").slice(0, 4).join(":");

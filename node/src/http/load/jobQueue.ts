@@ -1,12 +1,12 @@
 /**
- * Runs jobs that take milliseconds and that strangers may cause. However many there are, all together get one slice of
- * a turn, like other long work for clients.
+ * Runs jobs that take milliseconds and that unauthenticated clients can cause. However many there are, all together get
+ * one slice of a turn, like other long work for clients.
  */
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Steps } from "../../store/steps.ts";
 
-/** @throws by its promise: CallError overloaded if too many jobs wait already; what `work` throws */
+/** Rejects with CallError overloaded if too many jobs wait already; what `work` throws */
 export type JobQueue = {
   <Result>(work: () => Result): Promise<Result>;
   /** For a job that may take longer than a slice. */

@@ -8,7 +8,7 @@ const reserved = 512;
  * @param limits the text of /proc/self/limits; null on systems without it
  * @returns `wanted`, or fewer if the soft limit on open files requires it; at least one
  */
-export function connectionsWithin(wanted: number, limits: string | null): number {
+export function limitConnections(wanted: number, limits: string | null): number {
   const [, soft] = /^Max open files\s+(\d+)/m.exec(limits ?? "") ?? [];
   return soft === undefined ? wanted : Math.max(1, Math.min(wanted, Number(soft) - reserved));
 }

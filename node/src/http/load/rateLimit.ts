@@ -8,35 +8,34 @@ import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser } from "../credentials/certificate.ts";
 import { verifyToken } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
-import { connectionOf } from "../streamSocket.ts";
-import { networkOf } from "./fairQueue.ts";
+import { getConnection } from "../streamSocket.ts";
+import { toClientNetwork } from "./fairQueue.ts";
 
 export type RateLimit = {
   /** Returns a promise only if the user has to be looked up. */
-  refusalOf(request: IncomingMessage): RequestError | null | Promise<RequestError | null>;
+  check(request: IncomingMessage): RequestError | null | Promise<RequestError | null>;
   /**
    * For a gRPC call: resolves once it may begin.
    *
    * @returns a function that counts further messages of the call, and refuses none: with the call, clients would lose
-   * their leases
-   * @throws by its promise: RequestError request.tooMany, unless the call waits
+   * their leases Rejects with RequestError request.tooMany, unless the call waits
    */
-  admit(call: Opening): Promise<() => void>;
+  admit(call: GrpcCallInfo): Promise<() => void>;
 };
 
-type Opening = {
+type GrpcCallInfo = {
   readonly token: string | undefined;
   readonly socket: Socket;
   /** The client's address, if a trusted proxy has named it. */
   readonly client?: string | undefined;
-  /** Whether to wait for the next second. etcd's clients take a refused watch for one that has ended. */
+  /** Whether to wait for the next second. etcd's clients treat a refused watch as one that has ended. */
   readonly waits: boolean;
   /** Ends the wait. */
   readonly signal: AbortSignal;
 };
 
 const secondMs = 1_000;
-/** Monitoring asks most when a node is in trouble. */
+/** Monitoring polls most often when a node is in trouble. */
 const uncounted = /^\/(health|metrics)(\?|$)/;
 
 const clock = {
@@ -46,7 +45,7 @@ const clock = {
 };
 
 export function createRateLimit(
-  most: number,
+  requestsMax: number,
   service: NodeApi,
   { nowMs, pause }: typeof clock = clock,
 ): RateLimit {
@@ -63,16 +62,16 @@ export function createRateLimit(
     }
     const count = (counts.get(caller) ?? 0) + 1;
     counts.set(caller, count);
-    return count <= most ? 0 : endsMs - now;
+    return count <= requestsMax ? 0 : endsMs - now;
   }
 
-  function refusal(retryAfterMs: number): RequestError {
-    const limit = `expected at most ${most} requests a second of one caller (RATE_LIMIT)`;
+  function tooManyRequests(retryAfterMs: number): RequestError {
+    const limit = `expected at most ${requestsMax} requests a second of one caller (RATE_LIMIT)`;
     const message = `${limit}; more are taken in ${Math.ceil(retryAfterMs)} ms`;
     return new RequestError({ code: "request.tooMany", retryAfterMs }, message);
   }
 
-  function callerBy(
+  function identifyCaller(
     token: string | undefined,
     socket: Socket,
     network: string,
@@ -86,27 +85,27 @@ export function createRateLimit(
         : service.store.read("local", (_store, _at, lookup) =>
             verifyToken(lookup, token, service.timeMs()),
           );
-    // An invalid token is refused later. Here it counts as no user.
+    // An invalid token is refused later. Here it counts as anonymous.
     const known = user.catch(() => null);
     return known.then((name) => (name === null ? address : `user ${name}`));
   }
 
   return {
-    refusalOf(request) {
+    check(request) {
       const { url = "", headers, socket } = request;
       if (uncounted.test(url)) return null;
       const network = getClientNetwork(request);
-      const caller = callerBy(headers.authorization, connectionOf(socket), network);
+      const caller = identifyCaller(headers.authorization, getConnection(socket), network);
       const decide = (known: string) => {
         const waitMs = take(known);
-        return waitMs > 0 ? refusal(waitMs) : null;
+        return waitMs > 0 ? tooManyRequests(waitMs) : null;
       };
       return typeof caller === "string" ? decide(caller) : caller.then(decide);
     },
     async admit({ token, socket, client = socket.remoteAddress, waits, signal }) {
-      const caller = await callerBy(token, socket, networkOf(client));
+      const caller = await identifyCaller(token, socket, toClientNetwork(client));
       for (let waitMs = take(caller); waitMs > 0; waitMs = take(caller)) {
-        if (!waits) throw refusal(waitMs);
+        if (!waits) throw tooManyRequests(waitMs);
         await pause(waitMs, signal);
       }
       return () => void take(caller);

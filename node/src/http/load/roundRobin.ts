@@ -12,7 +12,7 @@ export type RoundRobin<Lane, Item> = {
    */
   next(take: (items: Item[]) => Item | undefined): Item | undefined;
   /** Takes the oldest item from the longest lane of the address that has the most. */
-  takeFromGreediest(): Item | undefined;
+  takeFromLargest(): Item | undefined;
   size(): number;
 };
 
@@ -54,7 +54,7 @@ export function createRoundRobin<Lane, Item>(): RoundRobin<Lane, Item> {
       }
       return undefined;
     },
-    takeFromGreediest() {
+    takeFromLargest() {
       const address = longest(addresses, (lanes) =>
         [...lanes.values()].reduce((sum, { length }) => sum + length, 0),
       );

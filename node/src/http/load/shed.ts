@@ -1,18 +1,16 @@
-/**
- * Refuses calls as cheaply as this server can: before the body is read, and with prepared answers.
- */
+/** Load shedding: refuses calls as cheaply as possible, before the body is read, and with prepared responses. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AnyService } from "../../framework/anyService.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
 import type { Count } from "../../runtime/ports.ts";
-import { answerProblem } from "../message/problem.ts";
-import { writeAnswer } from "../message/requestId.ts";
+import { problemResponse } from "../message/problem.ts";
+import { writeResponse } from "../message/requestId.ts";
 import type { ConcurrencyLimit } from "./concurrencyLimit.ts";
 import type { Guard } from "./guard.ts";
 import { createSocketRotation, turnLimits } from "./socketRotation.ts";
 
-/** Each answer has another delay, so that clients do not all retry together. */
-const answersMade = 16;
+/** Each response has a different retry delay, so that clients do not all retry together. */
+const preparedCount = 16;
 
 export type Shed = (request: IncomingMessage, response: ServerResponse) => boolean;
 
@@ -21,31 +19,31 @@ export function createShed(
   { writes, reads }: Guard,
   { count, services }: { readonly count: Count; readonly services: readonly AnyService[] },
 ): Shed {
-  const windows = windowsOf(services, writes, reads);
-  const made = Array.from({ length: answersMade }, () =>
-    answerProblem(overloaded("more calls are under way than are answered in good time")),
+  const limitsByRoute = mapLimitsByRoute(services, writes, reads);
+  const prepared = Array.from({ length: preparedCount }, () =>
+    problemResponse(overloaded("more calls are under way than are answered in good time")),
   );
   const rotation = createSocketRotation(turnLimits);
   let last = 0;
   return (request, response) => {
     const [path = "", search = ""] = (request.url ?? "").split("?", 2);
-    const window = windows.get(`${request.method} ${path}`);
-    if (window === undefined || (window === reads && !waitsForPeers(search))) return false;
-    const hasRoom = window.hasRoom();
+    const limit = limitsByRoute.get(`${request.method} ${path}`);
+    if (limit === undefined || (limit === reads && !waitsForPeers(search))) return false;
+    const hasRoom = limit.hasCapacity();
     if (!hasRoom) rotation.refused();
     rotation.arrived(request.socket);
     if (hasRoom) return false;
-    last = (last + 1) % made.length;
-    const answer = made[last];
-    if (answer === undefined) return false;
+    last = (last + 1) % prepared.length;
+    const refusal = prepared[last];
+    if (refusal === undefined) return false;
     count("http_requests_total", { path, status: "503" });
-    writeAnswer(response, answer);
+    writeResponse(response, refusal);
     return true;
   };
 }
 
-/** Only clients' calls are refused, because a node's status matters most when it is unwell. */
-function windowsOf(
+/** Only clients' calls are refused, because a node's status matters most when it is unhealthy. */
+function mapLimitsByRoute(
   services: readonly AnyService[],
   writes: ConcurrencyLimit,
   reads: ConcurrencyLimit,

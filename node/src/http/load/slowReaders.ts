@@ -1,13 +1,12 @@
 /**
- * Bounds the cost of clients that do not read their answers.
+ * Bounds the cost of clients that do not read their responses.
  *
- * Node.js stops reading from a client that does not take its answers, but only after it has parsed
- * every request in the bytes that came at once: some thousand, each with an answer. So requests
- * ahead of their answers are counted, the unread bytes are bounded over all connections, and a
- * client that does not take an answer in time loses its connection.
+ * Node.js stops reading from such a client, but only after it has parsed every request in the bytes that arrived at
+ * once: thousands, each with a response. So pipelined requests are counted, the unread bytes are bounded over all
+ * connections, and a client that does not read a response in time loses its connection.
  *
- * This costs a few array operations a request. All connections are checked every `checkMs`, and
- * after every so many bytes of answers.
+ * This costs a few array operations per request. All connections are checked every `checkMs`, and after a certain
+ * amount of response bytes.
  */
 import type { Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -17,28 +16,28 @@ import { type LingerLimits, linger } from "./linger.ts";
 export type ConnectionLimits = {
   /** Unanswered requests on one connection. */
   readonly aheadMax: number;
-  /** Time for a client to take an answer, once it is there. */
-  readonly takeMs: number;
-  /** Bytes of answers that no client has taken, over all connections. */
+  /** Time for a client to read a response once it is ready. */
+  readonly readTimeoutMs: number;
+  /** Bytes of responses that no client has read, over all connections. */
   readonly unsentBytesMax: number;
   readonly checkMs: number;
 } & LingerLimits;
 
 export type Connections = {
-  /** Returns false if the client was too far ahead, and its connection was cut. */
+  /** Returns false if the client was too far ahead, and its connection was closed. */
   admit(response: ServerResponse, socket: Socket): boolean;
-  /** Call it after an answer of `bytes` was handed over for sending. */
-  answered(bytes: number): void;
+  /** Call it after a response of `bytes` was handed over for sending. */
+  recordResponse(bytes: number): void;
   /** The request whose answer comes next on this connection; `null` if all are answered. */
-  underWay(socket: Socket): ServerResponse | null;
-  cut(socket: Socket, reason: Cut): void;
+  currentResponse(socket: Socket): ServerResponse | null;
+  drop(socket: Socket, reason: DropReason): void;
 };
 
-/** Why a connection was closed without an answer. It is the label of the metric. */
-export type Cut =
+/** Why a connection was closed without a response. It is the label of the metric. */
+export type DropReason =
   /** There were too many unanswered requests. */
   | "ahead"
-  /** An answer was not taken in time. */
+  /** A response was not read in time. */
   | "stalled"
   /** Too many bytes wait for all clients together, and this one has more of them than others. */
   | "unsent"
@@ -50,7 +49,7 @@ type Connection = {
   readonly responses: ServerResponse[];
   /** The response to the newest request. */
   last: ServerResponse | null;
-  /** The answer that the client has not taken, and since when. */
+  /** The response that the client has not read, and since when. */
   waiting: { readonly response: ServerResponse; readonly sinceMs: number } | null;
 };
 
@@ -68,8 +67,8 @@ export function watchConnections(
     const unsent: { readonly socket: Socket; readonly bytes: number }[] = [];
     let total = 0;
     for (const [socket, connection] of connections) {
-      if (isStalled(connection, nowMs, limits.takeMs)) {
-        cut(socket, "stalled");
+      if (isStalled(connection, nowMs, limits.readTimeoutMs)) {
+        drop(socket, "stalled");
         continue;
       }
       const bytes = unsentBytes(socket, connection);
@@ -78,13 +77,13 @@ export function watchConnections(
     }
     if (total <= limits.unsentBytesMax) return;
     for (const { socket, bytes } of unsent.sort((a, b) => b.bytes - a.bytes)) {
-      cut(socket, "unsent");
+      drop(socket, "unsent");
       total -= bytes;
       if (total <= limits.unsentBytesMax) return;
     }
   }
 
-  function cut(socket: Socket, reason: Cut): void {
+  function drop(socket: Socket, reason: DropReason): void {
     connections.delete(socket);
     socket.destroy();
     count("http_connections_dropped_total", { reason });
@@ -95,7 +94,7 @@ export function watchConnections(
     connections.set(socket, connection);
     socket.once("close", () => connections.delete(socket));
     const closeAtOnce = socket.destroySoon.bind(socket);
-    // node:http calls this after the last answer.
+    // node:http calls this after the last response.
     socket.destroySoon = () => {
       if (connection.last?.req.complete === false) linger(socket, limits);
       else closeAtOnce();
@@ -113,19 +112,19 @@ export function watchConnections(
       responses.push(response);
       connection.last = response;
       if (responses.length <= limits.aheadMax) return true;
-      cut(socket, "ahead");
+      drop(socket, "ahead");
       return false;
     },
-    answered(bytes) {
+    recordResponse(bytes) {
       bytesUnchecked += bytes;
       if (bytesUnchecked > limits.unsentBytesMax / 2) check();
     },
-    underWay(socket) {
+    currentResponse(socket) {
       const responses = connections.get(socket)?.responses ?? [];
       dropSent(responses);
       return responses[0] ?? null;
     },
-    cut,
+    drop,
   };
 }
 
@@ -133,10 +132,10 @@ function dropSent(responses: ServerResponse[]): void {
   while (responses[0]?.writableFinished === true) responses.shift();
 }
 
-function isStalled(connection: Connection, nowMs: number, takeMs: number): boolean {
+function isStalled(connection: Connection, nowMs: number, readTimeoutMs: number): boolean {
   dropSent(connection.responses);
   const [first] = connection.responses;
-  // If the answer is not ready yet, that is not the client's fault.
+  // If the response is not ready yet, that is not the client's fault.
   if (first === undefined || !first.writableEnded) {
     connection.waiting = null;
     return false;
@@ -144,10 +143,10 @@ function isStalled(connection: Connection, nowMs: number, takeMs: number): boole
   if (connection.waiting?.response !== first) {
     connection.waiting = { response: first, sinceMs: nowMs };
   }
-  return nowMs - connection.waiting.sinceMs >= takeMs;
+  return nowMs - connection.waiting.sinceMs >= readTimeoutMs;
 }
 
-/** The unsent bytes on the socket, and in answers that wait for their turn. */
+/** The unsent bytes on the socket, and in responses that wait for their turn. */
 function unsentBytes(socket: Socket, { responses }: Connection): number {
   let bytes = socket.writableLength;
   for (const { socket: own, writableLength } of responses)

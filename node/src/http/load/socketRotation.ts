@@ -7,7 +7,7 @@
  * members, are always read, and wait for few others.
  *
  * Once calls are refused, at most `readingMax` of the connections that brought a call are read, plus those on which
- * Node.js has just sent an answer, until their next call.
+ * Node.js has just sent a response, until their next call.
  */
 import type { Socket } from "node:net";
 
@@ -20,16 +20,16 @@ export type TurnLimits = {
   /** A connection that brings nothing for this long makes room for the next. */
   readonly turnMs: number;
   /** How long connections still take turns after the last refusal. */
-  readonly calmMs: number;
+  readonly cooldownMs: number;
 };
 
-/** A refusal costs some 20 µs on an idle machine, and ten times that on a busy one. */
+/** A refusal costs about 20 µs on an idle machine, and ten times that on a busy one. */
 export const turnLimits: TurnLimits = {
   readingMin: 16,
   readingMax: 64,
   callsMs: 8,
   turnMs: 5,
-  calmMs: 1_000,
+  cooldownMs: 1_000,
 };
 
 export type SocketRotation = {
@@ -40,8 +40,8 @@ export type SocketRotation = {
 };
 
 export function createSocketRotation(limits: TurnLimits): SocketRotation {
-  const measure = createMeasure(limits);
-  const queue = createQueue(measure.allowed);
+  const readLimit = createAdaptiveLimit(limits);
+  const queue = createQueue(readLimit.allowed);
   /** Connections that brought a call in this turn of the loop. They are paused at its end. */
   let arrivals: Socket[] = [];
   let refusedMs = Number.NEGATIVE_INFINITY;
@@ -49,15 +49,15 @@ export function createSocketRotation(limits: TurnLimits): SocketRotation {
 
   /** Runs after the turn's reads, because until then Node.js itself resumes answered connections. */
   function endTurn(): void {
-    const came = arrivals;
+    const arrived = arrivals;
     arrivals = [];
     if (rotating === null) return;
-    measure.end();
-    queue.putBack(came);
+    readLimit.end();
+    queue.putBack(arrived);
   }
 
   function rotate(): void {
-    if (performance.now() - refusedMs <= limits.calmMs) {
+    if (performance.now() - refusedMs <= limits.cooldownMs) {
       queue.rotate();
       return;
     }
@@ -70,7 +70,7 @@ export function createSocketRotation(limits: TurnLimits): SocketRotation {
     arrived(socket) {
       if (rotating === null) return;
       if (arrivals.length === 0) {
-        measure.begin();
+        readLimit.start();
         setImmediate(endTurn);
       }
       arrivals.push(socket);
@@ -133,11 +133,11 @@ function createQueue(allowed: () => number) {
 const shrinkBy = 0.7;
 
 /** Adapts how many connections are read at a time: as many as a short turn can handle. */
-function createMeasure({ readingMin, readingMax, callsMs }: TurnLimits) {
+function createAdaptiveLimit({ readingMin, readingMax, callsMs }: TurnLimits) {
   let allowed = readingMax;
   let sinceMs = 0;
   return {
-    begin() {
+    start() {
       sinceMs = performance.now();
     },
     end() {

@@ -1,42 +1,46 @@
-/** An answer before it is sent, whichever way the request came in. */
+/** A response before it is sent, whichever way the request came in. */
 
 import { printable } from "../../runtime/lib/printable.ts";
 import type { Steps } from "../../store/steps.ts";
 
-export type Answer = {
+export type HttpResponse = {
   readonly status: number;
   readonly type: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
 };
 
-/** Whether an answer has no body: no content, or not modified. */
+/** Whether a response has no body: no content, or not modified. */
 export const isEmpty = (status: number): boolean => status === 204 || status === 304;
 
 /** The headers that describe the body. */
-export function contentOf({ status, type, body }: Omit<Answer, "headers">): Answer["headers"] {
+export function contentHeaders({
+  status,
+  type,
+  body,
+}: Omit<HttpResponse, "headers">): HttpResponse["headers"] {
   if (isEmpty(status)) return {};
   return { "content-type": type, "content-length": String(Buffer.byteLength(body)) };
 }
 
 export const jsonType = "application/json";
 
-/** Answers show one moment of a changing cluster, so nothing may cache them. */
+/** Responses show one moment of a changing cluster, so nothing may cache them. */
 const noStore = { "cache-control": "no-store" } as const;
 
-export function answerJson(value: unknown): Answer {
+export function jsonResponse(value: unknown): HttpResponse {
   return { status: 200, type: jsonType, headers: noStore, body: printable(JSON.stringify(value)) };
 }
 
-/** Some 0.2 ms of work. */
+/** About 0.2 ms of work. */
 const entriesAtOnce = 50;
 
 /** The same in steps, for a large list or object. */
-export function* answerSteps(value: unknown): Steps<Answer> {
-  if (typeof value !== "object" || value === null || "toJSON" in value) return answerJson(value);
+export function* jsonResponseInSteps(value: unknown): Steps<HttpResponse> {
+  if (typeof value !== "object" || value === null || "toJSON" in value) return jsonResponse(value);
   const names = Array.isArray(value) ? null : Object.keys(value);
   const count = names?.length ?? (value as readonly unknown[]).length;
-  if (count <= entriesAtOnce) return answerJson(value);
+  if (count <= entriesAtOnce) return jsonResponse(value);
   const texts: string[] = [];
   for (let at = 0; at < count; at += 1) {
     const name = names?.[at] ?? at;
@@ -49,7 +53,7 @@ export function* answerSteps(value: unknown): Steps<Answer> {
   return { status: 200, type: jsonType, headers: noStore, body };
 }
 
-export function answerText(body: string): Answer {
+export function textResponse(body: string): HttpResponse {
   const type = "text/plain; version=0.0.4; charset=utf-8";
   return { status: 200, type, headers: noStore, body };
 }

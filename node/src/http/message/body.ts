@@ -29,9 +29,11 @@ export async function readBytes(
   if (length !== null && Number(length) > bytesMax) throw tooLarge(bytesMax);
   // The HTTP parser enforces the length that the client declared.
   const isShort = length !== null && Number(length) <= copiedAtOnce;
-  if (isShort && takePiece === undefined) return await orCutShort(readWhole(request));
+  if (isShort && takePiece === undefined) return await rejectIfTruncated(readWhole(request));
   const pieces: Uint8Array[] = [];
-  await orCutShort(readPieces(request, bytesMax, takePiece ?? ((piece) => pieces.push(piece))));
+  await rejectIfTruncated(
+    readPieces(request, bytesMax, takePiece ?? ((piece) => pieces.push(piece))),
+  );
   return clientWork.runSteps(joinSteps(pieces));
 }
 
@@ -68,8 +70,8 @@ function* joinSteps(pieces: readonly Uint8Array[]): Steps<Uint8Array> {
   return whole;
 }
 
-/** A client may go away in the middle of its body. That is no fault of this node. */
-async function orCutShort<Read>(reading: Promise<Read>): Promise<Read> {
+/** A client may disconnect in the middle of its body. That is not this node's fault. */
+async function rejectIfTruncated<Read>(reading: Promise<Read>): Promise<Read> {
   try {
     return await reading;
   } catch (error) {

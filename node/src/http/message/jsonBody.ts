@@ -6,16 +6,13 @@ import type { Steps } from "../../store/steps.ts";
 import { JsonError, levelsMax, parseSteps } from "./parse.ts";
 import { RequestError } from "./problem.ts";
 
-/**
- * @param example a valid body, for the error message
- * @throws by its promise: RequestError request.notJson, request.invalid
- */
+/** @param example a valid body, for the error message Rejects with RequestError request.notJson, request.invalid */
 export async function readFields<Name extends string>(
   body: string,
   names: readonly Name[],
   example: string,
 ): Promise<Partial<Record<Name, unknown>>> {
-  const value = await parse(body);
+  const value = await parseJsonBody(body);
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     const message = `the body: expected a JSON object such as ${example}, got ${quoted(value)}`;
     throw invalid("body", message);
@@ -26,8 +23,8 @@ export async function readFields<Name extends string>(
   throw invalid(unknown, `unknown field ${quoted(unknown)}: expected only ${expected}`);
 }
 
-/** The same, if all fields are texts. @throws like `readFields` */
-export async function readTexts<Name extends string>(
+/** Like `readFields`, for bodies whose fields are all strings. It throws the same errors. */
+export async function readStringFields<Name extends string>(
   body: string,
   names: readonly Name[],
   example: string,
@@ -45,7 +42,7 @@ export async function readTexts<Name extends string>(
  * @returns a promise if it takes longer than this turn of the event loop has time for
  * @throws RequestError request.notJson; request.invalid if it is nested too deeply
  */
-export function parse(body: string): unknown {
+export function parseJsonBody(body: string): unknown {
   return clientWork.runSteps(bodySteps(body));
 }
 

@@ -1,5 +1,5 @@
 /**
- * Web pages of other sites may read, but not change anything.
+ * CORS and cross-site request protection: web pages of other sites may read, but not change anything.
  *
  * For any page, browsers send whatever a form could send, without asking first. They name the page's site in `Origin`,
  * which other programs leave out. A site may change things if it is listed, or if it is this node.
@@ -11,32 +11,32 @@ import { isIP } from "node:net";
 import { TLSSocket } from "node:tls";
 import { quoted } from "../../errors.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
-import { connectionOf } from "../streamSocket.ts";
+import { getConnection } from "../streamSocket.ts";
 import { RequestError } from "./problem.ts";
 
-const allowed = "access-control-allow-origin";
+const allowOriginHeader = "access-control-allow-origin";
 
-export type Pages = {
+export type OriginPolicy = {
   readonly service: Pick<NodeApi, "status">;
   /** Origins such as "https://app.example". */
   readonly origins: readonly string[];
 };
 
 /**
- * Sets the headers that let an admitted page read the answer.
+ * Sets the headers that let an admitted page read the response.
  *
  * @returns whether this was a preflight request, which is now answered
  */
-export function admitPage(
-  { service, origins }: Pages,
+export function applyCors(
+  { service, origins }: OriginPolicy,
   request: IncomingMessage,
   response: ServerResponse,
 ): boolean {
   const { origin } = request.headers;
   if (origin === undefined) return false;
   const isListed = origins.includes(origin);
-  if (!isListed && !isOwn(origin, request, service)) return false;
-  response.setHeader(allowed, origin);
+  if (!isListed && !isOwnOrigin(origin, request, service)) return false;
+  response.setHeader(allowOriginHeader, origin);
   response.setHeader("access-control-expose-headers", "x-request-id, retry-after, location");
   if (!isListed || request.method !== "OPTIONS") return false;
   response.writeHead(204, preflight).end();
@@ -55,12 +55,12 @@ const preflight = {
  * A host name counts only if it is this node's endpoint: the owner of any other name can point it here after a browser
  * has loaded a page from it (DNS rebinding).
  */
-function isOwn(
+function isOwnOrigin(
   origin: string,
   { headers, socket }: IncomingMessage,
-  service: Pages["service"],
+  service: OriginPolicy["service"],
 ): boolean {
-  const scheme = connectionOf(socket) instanceof TLSSocket ? "https" : "http";
+  const scheme = getConnection(socket) instanceof TLSSocket ? "https" : "http";
   const host = URL.parse(origin)?.hostname.replace(/^\[|\]$/g, "") ?? "";
   const isAddress = host === "localhost" || isIP(host) !== 0;
   if (isAddress && origin === `${scheme}://${headers.host}`) return true;
@@ -68,13 +68,16 @@ function isOwn(
 }
 
 /** @returns why a request that would change something is refused; null if it is not */
-export function refusalOf(origin: string | undefined, response?: ServerResponse): string | null {
-  if (origin === undefined || response?.hasHeader(allowed) === true) return null;
+export function findOriginRefusal(
+  origin: string | undefined,
+  response?: ServerResponse,
+): string | null {
+  if (origin === undefined || response?.hasHeader(allowOriginHeader) === true) return null;
   return `Origin: expected none, this node's endpoint or one of CORS_ORIGINS, got ${quoted(origin)}`;
 }
 
 /** @throws RequestError request.origin */
-export function refusePages(origin: string | undefined, response?: ServerResponse): void {
-  const refusal = refusalOf(origin, response);
+export function requireAllowedOrigin(origin: string | undefined, response?: ServerResponse): void {
+  const refusal = findOriginRefusal(origin, response);
   if (refusal !== null) throw new RequestError({ code: "request.origin" }, refusal);
 }

@@ -6,7 +6,7 @@ import type { Steps } from "../../store/steps.ts";
 
 /** How deep lists and objects may be nested. A transaction with 128 nested ones has about 400 levels. */
 export const levelsMax = 1_000;
-export const levelsExpected = `nested too deep, expected at most ${levelsMax} levels`;
+export const tooDeepMessage = `nested too deep, expected at most ${levelsMax} levels`;
 
 /** Says what is wrong with the text, and where. */
 export class JsonError extends Error {
@@ -21,70 +21,79 @@ export class JsonError extends Error {
 
 type Fields = Record<string, unknown>;
 /** An open list or object. A list's values are on the common stack from `begin` on, and are copied when it closes. */
-type Open = { readonly fields: Fields | null; readonly begin: number; name: string };
+type Container = { readonly fields: Fields | null; readonly begin: number; name: string };
 type Cursor = { readonly json: string; at: number };
 
-/** Some 0.1 ms of work. */
+/** About 0.1 ms of work. */
 const valuesAtOnce = 500;
 
 /**
  * Returns what `JSON.parse` would, except for numbers.
  *
- * @param numberOf gets the digits as they were sent
+ * @param parseNumber gets the digits as they were sent
  * @throws JsonError
  */
-export function* parseSteps(json: string, numberOf: (digits: string) => unknown): Steps<unknown> {
+export function* parseSteps(
+  json: string,
+  parseNumber: (digits: string) => unknown,
+): Steps<unknown> {
   const cursor = { json, at: 0 };
-  const listed: unknown[] = [];
-  const around: Open[] = [];
+  const listValues: unknown[] = [];
+  const containers: Container[] = [];
   for (let read = 1; ; read += 1) {
     if (read % valuesAtOnce === 0) yield;
-    const opened = openedAt(cursor, listed.length);
+    const opened = readOpening(cursor, listValues.length);
     if (opened !== null) {
-      around.push(opened);
-      if (around.length > levelsMax) throw new JsonError(levelsExpected, true);
-      if (nextCode(cursor) !== endOf(opened)) {
-        opened.name = nameIn(opened, cursor);
+      containers.push(opened);
+      if (containers.length > levelsMax) throw new JsonError(tooDeepMessage, true);
+      if (nextCode(cursor) !== closingCode(opened)) {
+        opened.name = readName(opened, cursor);
         continue;
       }
     }
-    let value = opened === null ? readPlain(cursor, numberOf) : close(around, listed, cursor);
-    while (around.length > 0) {
-      const open = around[around.length - 1] as Open;
-      if (open.fields === null) listed.push(value);
+    let value =
+      opened === null ? readScalar(cursor, parseNumber) : close(containers, listValues, cursor);
+    while (containers.length > 0) {
+      const open = containers[containers.length - 1] as Container;
+      if (open.fields === null) listValues.push(value);
       else put(open.fields, open.name, value);
       const code = nextCode(cursor);
       if (code === comma) {
         cursor.at += 1;
-        open.name = nameIn(open, cursor);
+        open.name = readName(open, cursor);
         break;
       }
-      if (code !== endOf(open)) throw unexpected(cursor);
-      value = close(around, listed, cursor);
+      if (code !== closingCode(open)) throw unexpected(cursor);
+      value = close(containers, listValues, cursor);
     }
-    if (around.length > 0) continue;
+    if (containers.length > 0) continue;
     if (!Number.isNaN(nextCode(cursor))) throw unexpected(cursor);
     return value;
   }
 }
 
 /** Closes the innermost list or object. @returns its value */
-function close(around: Open[], listed: unknown[], cursor: Cursor): unknown {
+function close(containers: Container[], listValues: unknown[], cursor: Cursor): unknown {
   cursor.at += 1;
-  const { fields, begin } = around.pop() as Open;
-  return fields ?? (listed.length === begin ? [] : listed.splice(begin));
+  const { fields, begin } = containers.pop() as Container;
+  return fields ?? (listValues.length === begin ? [] : listValues.splice(begin));
 }
 
-const codeOf = (character: string): number => character.charCodeAt(0);
-const [quote, backslash, comma, colon] = [codeOf('"'), codeOf("\\"), codeOf(","), codeOf(":")];
-const [listBegin, listEnd, objectBegin, objectEnd] = [..."[]{}"].map(codeOf) as [
+const charCode = (character: string): number => character.charCodeAt(0);
+const [quote, backslash, comma, colon] = [
+  charCode('"'),
+  charCode("\\"),
+  charCode(","),
+  charCode(":"),
+];
+const [listBegin, listEnd, objectBegin, objectEnd] = [..."[]{}"].map(charCode) as [
   number,
   number,
   number,
   number,
 ];
 
-const endOf = ({ fields }: Open): number => (fields === null ? listEnd : objectEnd);
+const closingCode = ({ fields }: Container): number => (fields === null ? listEnd : objectEnd);
 
 /** Skips white space. @returns the next character's code; NaN at the end */
 function nextCode(cursor: Cursor): number {
@@ -96,7 +105,7 @@ function nextCode(cursor: Cursor): number {
   }
 }
 
-function openedAt(cursor: Cursor, begin: number): Open | null {
+function readOpening(cursor: Cursor, begin: number): Container | null {
   const code = nextCode(cursor);
   if (code !== listBegin && code !== objectBegin) return null;
   cursor.at += 1;
@@ -112,7 +121,7 @@ function put(fields: Fields, name: string, value: unknown): void {
 }
 
 /** The name of the next value; "" in a list. */
-function nameIn({ fields }: Open, cursor: Cursor): string {
+function readName({ fields }: Container, cursor: Cursor): string {
   if (fields === null) return "";
   if (nextCode(cursor) !== quote) throw unexpected(cursor);
   const name = readText(cursor);
@@ -124,13 +133,13 @@ function nameIn({ fields }: Open, cursor: Cursor): string {
 const plain = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const words: Readonly<Record<string, unknown>> = { true: true, false: false, null: null };
 
-function readPlain(cursor: Cursor, numberOf: (digits: string) => unknown): unknown {
+function readScalar(cursor: Cursor, parseNumber: (digits: string) => unknown): unknown {
   if (nextCode(cursor) === quote) return readText(cursor);
   plain.lastIndex = cursor.at;
   const [text] = plain.exec(cursor.json) ?? [];
   if (text === undefined) throw unexpected(cursor);
   cursor.at += text.length;
-  return text in words ? words[text] : numberOf(text);
+  return text in words ? words[text] : parseNumber(text);
 }
 
 function readText(cursor: Cursor): string {
@@ -140,7 +149,7 @@ function readText(cursor: Cursor): string {
     const code = json.charCodeAt(at);
     if (code === quote) {
       cursor.at = at + 1;
-      return isPlain ? json.slice(begin + 1, at) : escaped(cursor, begin);
+      return isPlain ? json.slice(begin + 1, at) : readEscaped(cursor, begin);
     }
     if (code === backslash) at += 1;
     if (code === backslash || code < 32) isPlain = false;
@@ -149,7 +158,7 @@ function readText(cursor: Cursor): string {
   throw unexpected(cursor);
 }
 
-function escaped(cursor: Cursor, begin: number): string {
+function readEscaped(cursor: Cursor, begin: number): string {
   try {
     return JSON.parse(cursor.json.slice(begin, cursor.at));
   } catch {

@@ -8,7 +8,7 @@ import { printable } from "../../runtime/lib/printable.ts";
 import type { CallFault } from "../../runtime/ports.ts";
 import type { ProofFault } from "../../runtime/proofs/proofs.ts";
 import type { ReceiptFault } from "../../runtime/proofs/receipts.ts";
-import type { Answer } from "./answer.ts";
+import type { HttpResponse } from "./answer.ts";
 
 /** The client's mistakes. The error's message says what was wrong, and what was expected. */
 export type RequestFault =
@@ -29,12 +29,12 @@ export type RequestFault =
   | { readonly code: "request.timeout" }
   /** There is no token, or one that is invalid or has expired. */
   | { readonly code: "request.unauthorized" }
-  /** A login without a valid proof, or for somebody who is no user. */
+  /** A login without a valid proof, or for somebody who is not a user. */
   | { readonly code: "login.refused" }
   | { readonly code: "request.unknownPath" }
   | { readonly code: "request.methodNotAllowed"; readonly allowed: readonly string[] };
 
-/** Failures of this node: it is out of touch, or it has a bug. */
+/** Failures of this node: it has lost contact with the cluster, or it has a bug. */
 export type NodeFault =
   | { readonly code: "node.unhealthy"; readonly more?: object }
   | { readonly code: "node.failed" };
@@ -76,7 +76,7 @@ export const problems = {
   "request.unknownPath": { status: 404, outcome: "definite", title: "No such path" },
   "request.methodNotAllowed": { status: 405, outcome: "definite", title: "Method not allowed" },
   "node.unhealthy": { status: 503, outcome: "definite", title: "The node is out of touch" },
-  // Nobody knows how far the work had come.
+  // It is unknown how far the work had progressed.
   "node.failed": { status: 500, outcome: "indefinite", title: "The node failed" },
   "leader.unknown": { status: 503, outcome: "definite", title: "No active leader" },
   "leader.elsewhere": { status: 421, outcome: "definite", title: "Another node leads" },
@@ -101,12 +101,12 @@ export const problems = {
 const retryAfterMsDefault = 1_000;
 
 /** The problem document for anything that was thrown. An undeclared error is this node's bug. */
-export function answerProblem(error: unknown, path = "/"): Answer {
+export function problemResponse(error: unknown, path = "/"): HttpResponse {
   const { fault, detail } = isDeclared(error)
-    ? { fault: error.fault, detail: detailOf(error.fault, error.message) }
+    ? { fault: error.fault, detail: formatDetail(error.fault, error.message) }
     : { fault: { code: "node.failed" } as const, detail: "see the node's log" };
   const { status, outcome, title } = problems[fault.code];
-  const leader = fault.code === "leader.elsewhere" ? leaderUrlOf(fault.leaderUrl) : null;
+  const leader = fault.code === "leader.elsewhere" ? parseLeaderUrl(fault.leaderUrl) : null;
   const document = {
     type: `urn:dstack-cluster:problem:${fault.code}`,
     title,
@@ -115,9 +115,9 @@ export function answerProblem(error: unknown, path = "/"): Answer {
     detail,
     outcome,
     ...(leader === null ? {} : { leader: leader.origin }),
-    ...extensionsOf(fault),
+    ...problemExtensions(fault),
   };
-  const headers = headersOf(fault, leader, path);
+  const headers = problemHeaders(fault, leader, path);
   return { status, type: problemType, headers, body: printable(JSON.stringify(document)) };
 }
 
@@ -128,7 +128,7 @@ export function isDeclared(error: unknown): error is ClusterError<Fault> {
   return error instanceof ClusterError && error.fault.code in problems;
 }
 
-function detailOf(fault: Fault, message: string): string {
+function formatDetail(fault: Fault, message: string): string {
   switch (fault.code) {
     case "command.refused":
     case "command.denied":
@@ -146,7 +146,7 @@ function detailOf(fault: Fault, message: string): string {
 }
 
 /** Details that a program would otherwise have to parse out of the sentence (RFC 9457, section 3.2). */
-function extensionsOf(fault: Fault): Readonly<Record<string, unknown>> {
+function problemExtensions(fault: Fault): Readonly<Record<string, unknown>> {
   switch (fault.code) {
     case "request.invalid":
       return fault.problems === undefined ? {} : { problems: fault.problems };
@@ -161,7 +161,7 @@ function extensionsOf(fault: Fault): Readonly<Record<string, unknown>> {
   }
 }
 
-function headersOf(
+function problemHeaders(
   fault: Fault,
   leader: URL | null,
   path: string,
@@ -174,15 +174,15 @@ function headersOf(
   // The rest of an oversized body is not worth reading.
   if (fault.code === "request.tooLarge") return { connection: "close" };
   if (leader !== null) return { location: new URL(path, leader).href };
-  const mayCome =
+  const isRetryable =
     [429, 503].includes(problems[fault.code].status) || fault.code === "receipt.notYet";
-  if (!mayCome) return {};
+  if (!isRetryable) return {};
   const ms = "retryAfterMs" in fault ? fault.retryAfterMs : retryAfterMsDefault;
   return { "retry-after": String(Math.max(1, Math.ceil(ms / 1_000))) };
 }
 
 /** Endpoints come from the contract, where each member writes its own. So only http URLs are accepted. */
-function leaderUrlOf(text: string): URL | null {
+function parseLeaderUrl(text: string): URL | null {
   const url = URL.parse(text);
   return url !== null && /^https?:$/.test(url.protocol) ? url : null;
 }

@@ -34,45 +34,45 @@ export function readQuery(
 }
 
 /** @throws RequestError request.invalid */
-export function choice<Value extends string>(
+export function readChoice<Value extends string>(
   query: Query,
   name: string,
   values: readonly [Value, ...Value[]],
 ): Value {
-  const given = query.get(name);
-  const value = given === undefined ? values[0] : values.find((one) => one === given);
+  const text = query.get(name);
+  const value = text === undefined ? values[0] : values.find((one) => one === text);
   if (value !== undefined) return value;
-  throw refuse(query, name, values.join(" or "));
+  throw invalidParameter(query, name, values.join(" or "));
 }
 
 /** @throws RequestError request.invalid */
-export function wholeNumber(
+export function readInteger(
   query: Query,
   name: string,
   { min, max, otherwise }: { min: number; max: number; otherwise: number },
 ): number {
-  const given = query.get(name);
-  if (given === undefined) return otherwise;
-  const value = /^[0-9]{1,16}$/.test(given) ? Number(given) : Number.NaN;
+  const text = query.get(name);
+  if (text === undefined) return otherwise;
+  const value = /^[0-9]{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (value >= min && value <= max) return value;
-  throw refuse(query, name, `a whole number from ${min} to ${max}`);
+  throw invalidParameter(query, name, `a whole number from ${min} to ${max}`);
 }
 
 /** An index of the log, from the path. @throws RequestError request.invalid */
-export function position(name: string, given: string): number {
-  const value = /^[0-9]{1,16}$/.test(given) ? Number(given) : Number.NaN;
+export function parseLogIndex(name: string, text: string): number {
+  const value = /^[0-9]{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (value >= 1 && value <= Number.MAX_SAFE_INTEGER) return value;
   const expected = `a whole number from 1 to ${Number.MAX_SAFE_INTEGER}`;
-  throw invalid(name, `${name}: expected ${expected}, got ${quoted(given)}`);
+  throw invalid(name, `${name}: expected ${expected}, got ${quoted(text)}`);
 }
 
 /** Lower-case hex, or `null` if the parameter is missing. @throws RequestError request.invalid */
-export function hex(query: Query, name: string, bytesMax: number): string | null {
-  const given = query.get(name);
-  if (given === undefined) return null;
-  const isHex = /^(?:[0-9a-fA-F]{2})*$/.test(given);
-  if (isHex && given.length <= 2 * bytesMax) return given.toLowerCase();
-  throw refuse(query, name, `hex of 0 to ${bytesMax} bytes, two digits each`);
+export function readHex(query: Query, name: string, bytesMax: number): string | null {
+  const text = query.get(name);
+  if (text === undefined) return null;
+  const isHex = /^(?:[0-9a-fA-F]{2})*$/.test(text);
+  if (isHex && text.length <= 2 * bytesMax) return text.toLowerCase();
+  throw invalidParameter(query, name, `hex of 0 to ${bytesMax} bytes, two digits each`);
 }
 
 /**
@@ -80,19 +80,19 @@ export function hex(query: Query, name: string, bytesMax: number): string | null
  *
  * @throws RequestError request.invalid, also for an empty value
  */
-export function bytesIn(search: string, name: string): Bytes {
+export function readBytesParameter(search: string, name: string): Bytes {
   const query = readQuery(search, [name]);
-  const [, given = ""] = new RegExp(`(?:^|&)${name}=([^&]*)`).exec(search) ?? [];
-  if (!/^(?:%[0-9a-fA-F]{2}|[!-$&-~])+$/.test(given)) {
-    throw refuse(query, name, "one byte or more, percent-encoded");
+  const [, text = ""] = new RegExp(`(?:^|&)${name}=([^&]*)`).exec(search) ?? [];
+  if (!/^(?:%[0-9a-fA-F]{2}|[!-$&-~])+$/.test(text)) {
+    throw invalidParameter(query, name, "one byte or more, percent-encoded");
   }
-  const decoded = given
+  const decoded = text
     .replaceAll("+", " ")
     .replace(/%(..)/g, (_, digits) => String.fromCharCode(Number.parseInt(digits, 16)));
   return toBytes(decoded);
 }
 
-function refuse(query: Query, name: string, expected: string): RequestError {
-  const given = quoted(query.get(name));
-  return invalid(name, `query parameter ${name}: expected ${expected}, got ${given}`);
+function invalidParameter(query: Query, name: string, expected: string): RequestError {
+  const text = quoted(query.get(name));
+  return invalid(name, `query parameter ${name}: expected ${expected}, got ${text}`);
 }

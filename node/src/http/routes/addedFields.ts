@@ -7,7 +7,7 @@ import { runWithServiceDeadline } from "../../runtime/hosting/serviceHost.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { identify, type RequestCredentials } from "../etcd/tokens.ts";
 
-/** A request at this node. `shown` has the caller's credentials. */
+/** A request at this node. `credentials` has the caller's credentials. */
 export type RouteRequest = {
   readonly service: NodeApi;
   readonly route: string;
@@ -48,7 +48,7 @@ function createContext(definition: AnyService, request: RouteRequest): AddedFiel
       const ageMs = findLeaderAgeMs(request.service);
       return ageMs === null ? null : Date.now() - ageMs;
     },
-    // A route such as /status must answer whatever went wrong here. The query's own route reports the reason.
+    // A route such as /status must respond whatever went wrong here. The query's own route reports the reason.
     query: (route) => queryLocally(definition, { ...request, route }).catch(() => null),
   };
 }
@@ -80,11 +80,11 @@ function findLeaderAgeMs(service: NodeApi): number | null {
 /** Reads the store directly, because `service.query` waits for its turn behind other clients' calls. */
 async function queryLocally(
   definition: AnyService,
-  { service, route, shown }: RouteRequest,
+  { service, route, shown: credentials }: RouteRequest,
 ): Promise<unknown> {
   const call = definition.calls.find((one) => one.kind === "query" && one.route === route);
   if (call === undefined) return null;
-  const caller = await identify(service, shown, "local", { mayAskLeader: false });
+  const caller = await identify(service, credentials, "local", { mayAskLeader: false });
   const { term, appliedIndex } = service.status();
   const seen = {
     term: term ?? 0,

@@ -1,19 +1,22 @@
-/** Describes aliases for OpenAPI: what the routes behind them take, by the clients' names. */
+/** Describes aliases for OpenAPI: the input of the routes behind them, under the names that their clients use. */
 import type { Alias, AliasTarget } from "../../framework/alias.ts";
 import { jsonType } from "../message/answer.ts";
 
 type Schema = Json & { readonly properties?: Json; readonly required?: readonly string[] };
 
-/** @param takenBy returns the input of another route */
-export function takenByAlias(alias: Alias, takenBy: (to: string) => Taken): Taken {
-  if ("to" in alias) return takenFor(alias.route, alias, takenBy(alias.to));
+/** @param describeRoute returns the description of another route */
+export function describeAlias(
+  alias: Alias,
+  describeRoute: (to: string) => OperationSchema,
+): OperationSchema {
+  if ("to" in alias) return describeTarget(alias.route, alias, describeRoute(alias.to));
   const choices = Object.entries(alias.each).flatMap(([value, meaning]) => {
     const [, other] = meaning.fallback ?? [];
     return (other === undefined ? [meaning] : [meaning, other]).map((one) => [value, one] as const);
   });
   const each: Json[] = choices.map(([value, meaning]) => {
-    const taken = takenFor(alias.route, meaning, takenBy(meaning.to));
-    const { properties = {}, required = [], ...schema } = schemaIn(taken);
+    const operation = describeTarget(alias.route, meaning, describeRoute(meaning.to));
+    const { properties = {}, required = [], ...schema } = getBodySchema(operation);
     return {
       type: "object",
       ...schema,
@@ -21,12 +24,12 @@ export function takenByAlias(alias: Alias, takenBy: (to: string) => Taken): Take
       properties: { [alias.by]: { const: value }, ...properties },
     };
   });
-  if (alias.otherwise !== undefined) each.push(schemaIn(takenBy(alias.otherwise.to)));
+  if (alias.otherwise !== undefined) each.push(getBodySchema(describeRoute(alias.otherwise.to)));
   const [first = ""] = Object.values(alias.each).map(({ to }) => to);
   return {
-    parameters: takenBy(first).parameters,
-    body: bodyOf({ oneOf: each }, true),
-    answers: { 200: { description: "As the call answers that it stands for." } },
+    parameters: describeRoute(first).parameters,
+    body: toRequestBody({ oneOf: each }, true),
+    responses: { 200: { description: "The response of the call that this route stands for." } },
   };
 }
 
@@ -34,15 +37,19 @@ const reshaped = {
   200: { description: "In the form that its clients expect.", content: { [jsonType]: {} } },
 };
 
-function takenFor(route: string, meaning: AliasTarget, own: Taken): Taken {
+function describeTarget(
+  route: string,
+  meaning: AliasTarget,
+  own: OperationSchema,
+): OperationSchema {
   const { to, names = {}, defaults = {}, values = {} } = meaning;
-  const taken = meaning.mapResponse === undefined ? own : { ...own, answers: reshaped };
-  const theirs = new Map(Object.entries(names).map(([name, own]) => [own, name]));
-  const named = (own: string) => theirs.get(own) ?? own;
-  const parameters = taken.parameters
+  const operation = meaning.mapResponse === undefined ? own : { ...own, answers: reshaped };
+  const clientNames = new Map(Object.entries(names).map(([name, own]) => [own, name]));
+  const toClientName = (own: string) => clientNames.get(own) ?? own;
+  const parameters = operation.parameters
     .filter(({ name }) => !route.includes(`:${name}`))
     .flatMap((one) => {
-      const name = named(one.name);
+      const name = toClientName(one.name);
       // In another unit it is another parameter.
       const description = values[name]?.unit;
       if (description === undefined) return [{ ...one, name }];
@@ -55,39 +62,43 @@ function takenFor(route: string, meaning: AliasTarget, own: Taken): Taken {
   if (to.startsWith("GET ") && !route.startsWith("GET ")) {
     const properties = parameters.map(({ name, schema }) => [name, schema] as const);
     const schema = { type: "object", properties: Object.fromEntries(properties) };
-    return { ...taken, parameters: missing, body: bodyOf(schema, false) };
+    return { ...operation, parameters: missing, body: toRequestBody(schema, false) };
   }
-  if (taken.body?.content[jsonType] === undefined) {
-    return { ...taken, parameters: [...missing, ...parameters] };
+  if (operation.body?.content[jsonType] === undefined) {
+    return { ...operation, parameters: [...missing, ...parameters] };
   }
-  const { properties = {}, required, ...schema } = schemaIn(taken);
+  const { properties = {}, required, ...schema } = getBodySchema(operation);
   const renamed = Object.entries(properties).map(([own, one]) => {
     const withDefault = Object.hasOwn(defaults, own) ? { default: defaults[own] } : {};
-    return [named(own), { ...(one as Json), ...withDefault }] as const;
+    return [toClientName(own), { ...(one as Json), ...withDefault }] as const;
   });
   const body = {
     ...schema,
     properties: Object.fromEntries(renamed),
-    ...(required && { required: required.map(named) }),
+    ...(required && { required: required.map(toClientName) }),
   };
-  const isRequired = taken.body.required === true;
-  return { ...taken, parameters: [...missing, ...parameters], body: bodyOf(body, isRequired) };
+  const isRequired = operation.body.required === true;
+  return {
+    ...operation,
+    parameters: [...missing, ...parameters],
+    body: toRequestBody(body, isRequired),
+  };
 }
 
-function schemaIn({ body }: Taken): Schema {
+function getBodySchema({ body }: OperationSchema): Schema {
   return body?.content[jsonType]?.schema ?? {};
 }
 
-function bodyOf(schema: Json, required: boolean): NonNullable<Taken["body"]> {
+function toRequestBody(schema: Json, required: boolean): NonNullable<OperationSchema["body"]> {
   return { required, content: { [jsonType]: { schema } } };
 }
 
 export type Json = Readonly<Record<string, unknown>>;
-export type Taken = {
+export type OperationSchema = {
   readonly parameters: readonly (Json & { readonly name: string; readonly schema: Json })[];
   readonly body: {
     readonly required?: boolean;
     readonly content: Readonly<Record<string, { readonly schema?: Json }>>;
   } | null;
-  readonly answers: Json;
+  readonly responses: Json;
 };

@@ -1,6 +1,6 @@
 /**
  * Routes that stand for others. A command goes to the leader as it was sent, because it may be signed. Any other
- * request is rewritten for the route that it means, and answered by that.
+ * request is rewritten for the route that it means, and handled by that route.
  */
 import type { Context } from "hono";
 import { type Alias, type Fields, resolveAlias, translateFields } from "../../framework/alias.ts";
@@ -8,22 +8,28 @@ import { formatProblem, isRefusal } from "../../framework/refusal.ts";
 import { fillRouteParams, parseRoute } from "../../framework/route.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { commandBytesMax } from "../../stateMachine/limits.ts";
-import { type Answer, answerSteps } from "../message/answer.ts";
+import { type HttpResponse, jsonResponseInSteps } from "../message/answer.ts";
 import { readBody, tooLarge } from "../message/body.ts";
-import { parse } from "../message/jsonBody.ts";
+import { parseJsonBody } from "../message/jsonBody.ts";
 import { problemType, RequestError } from "../message/problem.ts";
-import { callCommand, type Declared, unlessTooDeep } from "./calls.ts";
-import { type Bindings, type Endpoint, type Parts, searchOf, shownIn } from "./endpoint.ts";
-import { paramsIn } from "./serviceRoutes.ts";
+import { callCommand, type DeclaredCall, unlessTooDeep } from "./calls.ts";
+import {
+  type Bindings,
+  type Endpoint,
+  getCredentials,
+  getQueryString,
+  type RouteDependencies,
+} from "./endpoint.ts";
+import { getPathParams } from "./serviceRoutes.ts";
 
 /** The app's own handler for requests. */
-type AnswerRequest = (request: Request, env: Bindings["Bindings"]) => Response | Promise<Response>;
+type FetchHandler = (request: Request, env: Bindings["Bindings"]) => Response | Promise<Response>;
 
 /** @param endpoints the routes that aliases may stand for */
 export function aliasRoutes(
   aliases: readonly Alias[],
   endpoints: readonly Endpoint[],
-  answer: AnswerRequest,
+  dispatch: FetchHandler,
 ): readonly Endpoint[] {
   const calls = new Map(
     endpoints.flatMap(({ declared }) => (declared ? [[declared.call.route, declared]] : [])),
@@ -35,88 +41,105 @@ export function aliasRoutes(
       path: path.replace(/:(\w+)/g, "{$1}"),
       about: "to" in alias ? `as ${alias.to}` : `as the call that its ${alias.by} stands for`,
       alias,
-      handle: (parts, context) =>
-        answerAlias(parts, alias, { calls, answer }, context).catch(refusal),
+      handle: (dependencies, context) =>
+        handleAlias(dependencies, alias, { calls, dispatch }, context).catch(refusalResponse),
     };
   });
 }
 
-/** Longest body that becomes a URL's query, about as long as a client could send. Longer ones take the node long. */
+/** Longest body that becomes a URL's query, about as long as a client could send. Longer ones are slow to convert. */
 const queryBytesMax = 16 * 1_024;
 
-type Ways = { readonly calls: ReadonlyMap<string, Declared>; readonly answer: AnswerRequest };
+type AliasTargets = {
+  readonly calls: ReadonlyMap<string, DeclaredCall>;
+  readonly dispatch: FetchHandler;
+};
 
-async function answerAlias(
-  parts: Parts,
+async function handleAlias(
+  dependencies: RouteDependencies,
   alias: Alias,
-  { calls, answer }: Ways,
+  { calls, dispatch }: AliasTargets,
   context: Context<Bindings>,
-): Promise<Answer | Response> {
+): Promise<HttpResponse | Response> {
   const { req, env } = context;
   const isRead = req.method === "GET" || req.method === "HEAD";
   const body = isRead ? "" : await readBody(req.raw, commandBytesMax);
-  const given = await fieldsIn(body);
-  const { to, mapResponse: reshape } = resolveAlias(alias, isRead ? req.query() : given);
+  const fields = await parseFields(body);
+  const { to, mapResponse: reshape } = resolveAlias(alias, isRead ? req.query() : fields);
   if (parseRoute(to).method === "GET" && Buffer.byteLength(body) > queryBytesMax) {
     throw tooLarge(queryBytesMax);
   }
   const declared = calls.get(to);
   if (declared?.call.kind !== "command") {
-    // An answer that is reshaped has another length.
+    // A response that is reshaped has another length.
     const isHead = req.method === "HEAD" && reshape === undefined;
-    const own = await answer(meant(alias, { to, declared, given, isHead }, context), env);
-    if (reshape === undefined || own.status !== 200) return own;
-    return clientWork.runSteps(answerSteps(reshape((await own.json()) as never)));
+    const response = await dispatch(
+      rewriteRequest(alias, { to, declared, fields, isHead }, context),
+      env,
+    );
+    if (reshape === undefined || response.status !== 200) return response;
+    return clientWork.runSteps(jsonResponseInSteps(reshape((await response.json()) as never)));
   }
-  const input = { params: paramsIn(context), search: searchOf(context), shown: shownIn(context) };
+  const input = {
+    params: getPathParams(context),
+    search: getQueryString(context),
+    shown: getCredentials(context),
+  };
   const idempotencyKey = req.header("idempotency-key") ?? null;
-  return callCommand(parts, declared, { ...input, idempotencyKey, body, alias });
+  return callCommand(dependencies, declared, { ...input, idempotencyKey, body, alias });
 }
 
-function refusal(error: unknown): Answer {
+function refusalResponse(error: unknown): HttpResponse {
   if (!isRefusal(error)) throw error;
   return { status: error.status, type: problemType, headers: {}, body: formatProblem(error) };
 }
 
-type Meant = {
+type AliasTarget = {
   readonly to: string;
   /** undefined for one of the node's own routes. */
-  readonly declared: Declared | undefined;
-  readonly given: Fields;
+  readonly declared: DeclaredCall | undefined;
+  readonly fields: Fields;
   readonly isHead: boolean;
 };
 
-function meant(alias: Alias, { to, declared, given, isHead }: Meant, { req }: Context): Request {
+function rewriteRequest(
+  alias: Alias,
+  { to, declared, fields, isHead }: AliasTarget,
+  { req }: Context,
+): Request {
   const url = new URL(req.url);
   const { method, path } = parseRoute(to);
   const headers = new Headers(req.raw.headers);
   headers.delete("content-length");
   const { query: querySchema, body: bodySchema } = declared?.call.options ?? {};
   const inUrl = Object.fromEntries(url.searchParams);
-  const params = paramsOf(path, [req.param(), given, inUrl]);
+  const params = resolvePathParams(path, [req.param(), fields, inUrl]);
   url.pathname = fillRouteParams(path, params);
   if (method === "GET") {
     // Translated separately first: merging a body of 100,000 fields takes long.
-    const inBody = translateFields(alias, querySchema, given) as Fields | undefined;
+    const inBody = translateFields(alias, querySchema, fields) as Fields | undefined;
     const inQuery = translateFields(alias, querySchema, inUrl) as Fields | undefined;
     // Both have the defaults, which must not replace what the other one was given.
-    const query = Object.keys(given).length === 0 ? { ...inQuery } : { ...inQuery, ...inBody };
+    const query = Object.keys(fields).length === 0 ? { ...inQuery } : { ...inQuery, ...inBody };
     // Parameters of the alias's path that the call's own path lacks belong into its query.
     const entries = Object.entries({ ...query, ...req.param() }).filter(
       ([name, value]) => value !== null && !Object.hasOwn(params, name),
     );
-    const texts = entries.map(([name, value]): [string, string] => [name, textOf(value)]);
+    const texts = entries.map(([name, value]): [string, string] => [name, toParamText(value)]);
     url.search = new URLSearchParams(texts).toString();
     headers.delete("content-type");
     return new Request(url, { method: isHead ? "HEAD" : "GET", headers });
   }
   headers.set("content-type", "application/json");
-  const sent = unlessTooDeep(() => JSON.stringify(translateFields(alias, bodySchema, given)));
+  const sent = unlessTooDeep(() => JSON.stringify(translateFields(alias, bodySchema, fields)));
   return new Request(url, { method, headers, ...(sent !== undefined && { body: sent }) });
 }
 
 /** Parameters that the alias's path lacks come from the query or the body. @throws RequestError request.invalid */
-function paramsOf(path: string, sources: readonly Fields[]): Readonly<Record<string, string>> {
+function resolvePathParams(
+  path: string,
+  sources: readonly Fields[],
+): Readonly<Record<string, string>> {
   const names = [...path.matchAll(/:(\w+)/g)].map(([, name = ""]) => name);
   const lookUp = (name: string) => sources.find((source) => Object.hasOwn(source, name))?.[name];
   const missing = names.find((name) => lookUp(name) === undefined || lookUp(name) === "");
@@ -124,7 +147,7 @@ function paramsOf(path: string, sources: readonly Fields[]): Readonly<Record<str
     const message = `${missing}: expected one, as in ?${missing}=…`;
     throw new RequestError({ code: "request.invalid", name: missing }, message);
   }
-  const texts = names.map((name) => [name, textOf(lookUp(name))] as const);
+  const texts = names.map((name) => [name, toParamText(lookUp(name))] as const);
   // URLs would resolve these as path segments.
   const dots = texts.find(([, text]) => /^\.\.?$/.test(text));
   if (dots !== undefined) {
@@ -135,14 +158,14 @@ function paramsOf(path: string, sources: readonly Fields[]): Readonly<Record<str
 }
 
 /** If the value is neither text nor a number, the route itself refuses this text. */
-function textOf(value: unknown): string {
+function toParamText(value: unknown): string {
   return typeof value === "object" ? unlessTooDeep(() => JSON.stringify(value)) : String(value);
 }
 
-/** @throws by its promise: RequestError request.malformed; request.invalid if it is nested too deeply */
-async function fieldsIn(body: string): Promise<Fields> {
+/** Rejects with RequestError request.malformed; request.invalid if it is nested too deeply */
+async function parseFields(body: string): Promise<Fields> {
   try {
-    const read: unknown = body === "" ? {} : await parse(body);
+    const read: unknown = body === "" ? {} : await parseJsonBody(body);
     if (typeof read === "object" && read !== null && !Array.isArray(read)) return read as Fields;
   } catch (error) {
     if (!(error instanceof RequestError) || error.fault.code !== "request.notJson") throw error;

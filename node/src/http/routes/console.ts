@@ -7,7 +7,7 @@
 import { readFileSync } from "node:fs";
 import { quoted } from "../../errors.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
-import type { Answer } from "../message/answer.ts";
+import type { HttpResponse } from "../message/answer.ts";
 import { RequestError } from "../message/problem.ts";
 
 /** Listed one by one: a release contains the listed files, and no others are ever served. */
@@ -69,7 +69,7 @@ const types: Readonly<Record<string, string>> = {
 /** Files are read on the first request, because most nodes never serve them. */
 const bodies = new Map<Name, string>();
 
-function bodyOf(name: Name): string {
+function readConsoleFile(name: Name): string {
   const body = bodies.get(name) ?? readFileSync(files[name], "utf8");
   bodies.set(name, body);
   return body;
@@ -80,11 +80,11 @@ export function wantsPage(accept = ""): boolean {
   return accept.includes("text/html");
 }
 
-export function answerPage(service: Pick<NodeApi, "live">): Answer {
-  const page = answerFile("index.html");
+export function consolePageResponse(service: Pick<NodeApi, "live">): HttpResponse {
+  const page = consoleFileResponse("index.html");
   const headers = {
     ...page.headers,
-    "content-security-policy": policyFor(originsOf(service)),
+    "content-security-policy": buildSecurityPolicy(listMemberOrigins(service)),
     "referrer-policy": "no-referrer",
     vary: "accept",
   };
@@ -92,27 +92,27 @@ export function answerPage(service: Pick<NodeApi, "live">): Answer {
 }
 
 /** @throws RequestError request.unknownPath */
-export function answerFile(name: string): Answer {
+export function consoleFileResponse(name: string): HttpResponse {
   if (!isName(name)) {
     const message = `the console has no file ${quoted(name)}`;
     throw new RequestError({ code: "request.unknownPath" }, message);
   }
   const type = types[name.split(".").at(-1) ?? ""] ?? "text/plain";
   const headers = { "cache-control": "no-store", "x-content-type-options": "nosniff" };
-  return { status: 200, type, headers, body: bodyOf(name) };
+  return { status: 200, type, headers, body: readConsoleFile(name) };
 }
 
 function isName(name: string): name is Name {
   return Object.hasOwn(files, name);
 }
 
-/** The members' origins, for when this node ends. Members write their URLs, so only origins pass. */
-function originsOf({ live }: Pick<NodeApi, "live">): readonly string[] {
+/** The members' origins, for when this node goes down. Members write their URLs, so only origins pass. */
+function listMemberOrigins({ live }: Pick<NodeApi, "live">): readonly string[] {
   const urls = live().members?.map(({ endpoint }) => URL.parse(endpoint)) ?? [];
   return urls.flatMap((url) => (url !== null && /^https?:$/.test(url.protocol) ? url.origin : []));
 }
 
-function policyFor(origins: readonly string[]): string {
+function buildSecurityPolicy(origins: readonly string[]): string {
   const reached = origins.flatMap((origin) => [origin, origin.replace(/^http/, "ws")]);
   return [
     "default-src 'none'",

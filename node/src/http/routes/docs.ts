@@ -10,7 +10,7 @@ import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { quoted } from "../../errors.ts";
-import type { Answer } from "../message/answer.ts";
+import type { HttpResponse } from "../message/answer.ts";
 import { RequestError } from "../message/problem.ts";
 
 const script = "text/javascript; charset=utf-8";
@@ -22,7 +22,7 @@ const files: Readonly<Record<string, { readonly type: string; readonly file: str
 };
 
 /** The policy forbids inline scripts, so this line has its own file. */
-const beginning =
+const initScript =
   'SwaggerUIBundle({ url: "/openapi.json", dom_id: "#api", deepLinking: true, validatorUrl: "none" });';
 
 const policy = [
@@ -37,7 +37,7 @@ const policy = [
   "frame-ancestors 'none'",
 ].join("; ");
 
-export function swaggerUi(): Answer {
+export function swaggerUi(): HttpResponse {
   const body = `<!doctype html>
 <html lang="en">
 <head>
@@ -54,40 +54,47 @@ export function swaggerUi(): Answer {
 </body>
 </html>
 `;
-  const headers = { ...careful, "content-security-policy": policy, "cache-control": "no-store" };
+  const headers = {
+    ...securityHeaders,
+    "content-security-policy": policy,
+    "cache-control": "no-store",
+  };
   return { status: 200, type: "text/html; charset=utf-8", headers, body };
 }
 
-const careful = { "x-content-type-options": "nosniff", "referrer-policy": "no-referrer" } as const;
+const securityHeaders = {
+  "x-content-type-options": "nosniff",
+  "referrer-policy": "no-referrer",
+} as const;
 
 type Asset = { readonly type: string; readonly body: string; readonly etag: string };
-/** Read on the first request: some 3 MB, which a node without readers does not hold. */
+/** Read on the first request: about 3 MB, which a node without readers does not hold. */
 const known = new Map<string, Promise<Asset>>();
 
 /**
- * @param held the ETags that the browser has, from `If-None-Match`
+ * @param cachedEtags the ETags that the browser has, from `If-None-Match`
  * @throws RequestError request.unknownPath
  */
-export async function docsFile(name: string, held = ""): Promise<Answer> {
+export async function docsFile(name: string, cachedEtags = ""): Promise<HttpResponse> {
   const asset = known.get(name) ?? read(name);
   known.set(name, asset);
   const { type, body, etag } = await asset.catch((error: unknown) => {
     known.delete(name);
     throw error;
   });
-  const headers = { ...careful, etag, "cache-control": "no-cache" };
-  if (held.includes(etag)) return { status: 304, type, headers, body: "" };
+  const headers = { ...securityHeaders, etag, "cache-control": "no-cache" };
+  if (cachedEtags.includes(etag)) return { status: 304, type, headers, body: "" };
   return { status: 200, type, headers, body };
 }
 
 async function read(name: string): Promise<Asset> {
-  if (name === "begin-swagger-ui.js") return assetOf(script, beginning);
+  if (name === "begin-swagger-ui.js") return toAsset(script, initScript);
   const known = Object.hasOwn(files, name) ? files[name] : undefined;
   if (known === undefined) {
     const message = `no such file: ${quoted(name)}; expected one that /docs names`;
     throw new RequestError({ code: "request.unknownPath" }, message);
   }
-  return assetOf(known.type, await readFile(locate(known.file), "utf8"));
+  return toAsset(known.type, await readFile(locate(known.file), "utf8"));
 }
 
 /** The npm package has its own copy (`scripts/build/vendor.ts`). A clone and the image have the file in `node_modules`. */
@@ -96,7 +103,7 @@ function locate(file: string): string {
   return existsSync(copy) ? copy : createRequire(import.meta.url).resolve(file);
 }
 
-function assetOf(type: string, body: string): Asset {
+function toAsset(type: string, body: string): Asset {
   const digest = createHash("sha256").update(body).digest("base64url");
   return { type, body, etag: `"${digest.slice(0, 22)}"` };
 }

@@ -4,7 +4,7 @@
  * Pages of any origin may read it, like `/status`: it takes no token, shows no keys, and accepts no messages. All
  * streams share one document, so a stream costs one write a second.
  *
- * Liveness assumes: a client that takes nothing for a while loses its stream, not the node.
+ * Liveness assumes: a client that reads nothing for a while loses its stream, not the node.
  */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
@@ -17,31 +17,31 @@ import { getClientNetwork } from "../clientAddress.ts";
 export const livePath = "/ws/metrics";
 
 /** Whether a request asks for the stream. */
-export function asksForLive({ url = "", headers }: IncomingMessage): boolean {
+export function isLiveStreamRequest({ url = "", headers }: IncomingMessage): boolean {
   return headers.upgrade?.toLowerCase() === "websocket" && url.split("?", 1)[0] === livePath;
 }
 
 export type LiveLimits = {
-  /** Most streams at once. Beyond it, the network with the most streams loses its oldest one. */
+  /** Maximum number of streams at once. Beyond it, the network with the most streams loses its oldest one. */
   readonly streamsMax: number;
-  /** Documents in a row that a client may fail to take. */
+  /** Documents in a row that a client may fail to read. */
   readonly missedMax: number;
   readonly everyMs: number;
   /** How often to check for a new leader. */
-  readonly lookMs: number;
+  readonly pollIntervalMs: number;
 };
 
 export const liveLimits: LiveLimits = {
   streamsMax: 256,
   missedMax: 30,
   everyMs: 1_000,
-  lookMs: 200,
+  pollIntervalMs: 200,
 };
 
 export type Live = {
   /** Begins the stream for a request that asks for it. */
-  welcome(request: IncomingMessage, socket: Duplex, head: Buffer): void;
-  /** Tells all clients that this node is going away, so that they ask another one. */
+  accept(request: IncomingMessage, socket: Duplex, head: Buffer): void;
+  /** Notifies all clients that this node is shutting down, so that they connect to another one. */
   close(): void;
 };
 
@@ -57,32 +57,32 @@ export function serveLive(
   let timer: NodeJS.Timeout | null = null;
   let sent = { atMs: Number.NEGATIVE_INFINITY, leading: "" };
 
-  function look(): void {
+  function poll(): void {
     const report = live();
-    const leading = leadingIn(report);
+    const leading = leadershipKey(report);
     const nowMs = performance.now();
     // A timer that fires a little early must not cost a whole round.
-    const isDue = nowMs - sent.atMs >= limits.everyMs - limits.lookMs / 2;
+    const isDue = nowMs - sent.atMs >= limits.everyMs - limits.pollIntervalMs / 2;
     if (!isDue && leading === sent.leading) return;
     sent = { atMs: nowMs, leading };
-    const text = textOf(report);
-    for (const client of clients) tell(client, text);
+    const text = formatReport(report);
+    for (const client of clients) sendTo(client, text);
   }
 
-  function tell(client: Client, text: string): void {
+  function sendTo(client: Client, text: string): void {
     // The waiting document is already out of date, so another one would not help.
     client.missed = client.socket.bufferedAmount > 0 ? client.missed + 1 : 0;
     if (client.missed === 0) client.socket.send(text);
-    else if (client.missed > limits.missedMax) cut(client, "stalled");
+    else if (client.missed > limits.missedMax) drop(client, "stalled");
   }
 
-  function cut(client: Client, reason: string): void {
+  function drop(client: Client, reason: string): void {
     clients.delete(client);
     client.socket.terminate();
     count("http_connections_dropped_total", { reason });
   }
 
-  function begin(client: Client): void {
+  function addClient(client: Client): void {
     clients.add(client);
     client.socket.on("error", () => client.socket.terminate());
     client.socket.once("close", () => {
@@ -91,17 +91,17 @@ export function serveLive(
       clearInterval(timer);
       timer = null;
     });
-    if (clients.size > limits.streamsMax) cut(greediest(clients), "too-many");
-    timer ??= setInterval(look, limits.lookMs).unref();
-    client.socket.send(textOf(live()));
+    if (clients.size > limits.streamsMax) drop(findClientToDrop(clients), "too-many");
+    timer ??= setInterval(poll, limits.pollIntervalMs).unref();
+    client.socket.send(formatReport(live()));
   }
 
   return {
-    welcome(request, socket, head) {
+    accept(request, socket, head) {
       const network = getClientNetwork(request);
       sockets.handleUpgrade(request, socket, head, (opened) => {
         count("http_requests_total", { path: livePath, status: "101" });
-        begin({ socket: opened, network, missed: 0 });
+        addClient({ socket: opened, network, missed: 0 });
       });
     },
     close() {
@@ -113,16 +113,16 @@ export function serveLive(
 /** The close code for an endpoint that goes away (RFC 6455 §7.4.1). */
 const goingAway = 1001;
 
-function textOf(report: LiveReport): string {
+function formatReport(report: LiveReport): string {
   return printable(JSON.stringify(report));
 }
 
-function leadingIn({ status, health }: LiveReport): string {
+function leadershipKey({ status, health }: LiveReport): string {
   return `${status.leader?.wallet} ${status.term} ${status.role} ${health.ok}`;
 }
 
 /** The oldest client of the network with the most streams. */
-function greediest(clients: ReadonlySet<Client>): Client {
+function findClientToDrop(clients: ReadonlySet<Client>): Client {
   const networks = Map.groupBy(clients, ({ network }) => network);
   const [client] = [...networks.values()].reduce((most, sockets) =>
     sockets.length > most.length ? sockets : most,

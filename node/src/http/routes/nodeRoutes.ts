@@ -15,21 +15,27 @@ import type { Steps } from "../../store/steps.ts";
 import { createDenialHandler, createReadFilter, readCallerRights } from "../auth/caller.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser, getCertificateExpiryMs } from "../credentials/certificate.ts";
-import { type Answer, answerJson, answerText } from "../message/answer.ts";
+import { type HttpResponse, jsonResponse, textResponse } from "../message/answer.ts";
 import { readBody } from "../message/body.ts";
-import { readFields, readTexts } from "../message/jsonBody.ts";
+import { readFields, readStringFields } from "../message/jsonBody.ts";
 import { RequestError } from "../message/problem.ts";
-import { bytesIn, hex, position, readQuery, wholeNumber } from "../message/query.ts";
+import {
+  parseLogIndex,
+  readBytesParameter,
+  readHex,
+  readInteger,
+  readQuery,
+} from "../message/query.ts";
 import { computeAddedFields, withAddedFields } from "./addedFields.ts";
-import { answerFile, answerPage, wantsPage } from "./console.ts";
+import { consoleFileResponse, consolePageResponse, wantsPage } from "./console.ts";
 import { docsFile, swaggerUi } from "./docs.ts";
 import {
   type AppOptions,
   type Bindings,
   type Endpoint,
-  type Parts,
-  searchOf,
-  shownIn,
+  getCredentials,
+  getQueryString,
+  type RouteDependencies,
 } from "./endpoint.ts";
 import { livePath } from "./live.ts";
 import { describeApi } from "./openapi.ts";
@@ -68,13 +74,13 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/peers/stats",
     about: "latency and traffic, summed over all members",
-    handle: ({ service }) => answerJson(sumPeerTraffic(service.peers())),
+    handle: ({ service }) => jsonResponse(sumPeerTraffic(service.peers())),
   },
   {
     method: "GET",
     path: "/transactions",
     about: "the last 100 transactions of this node's wallet since its start, newest first",
-    handle: ({ service }) => answerJson(service.transactions()),
+    handle: ({ service }) => jsonResponse(service.transactions()),
   },
   {
     method: "GET",
@@ -100,7 +106,8 @@ export const nodeRoutes: readonly Endpoint[] = [
   {
     method: "GET",
     path: "/health",
-    about: "200 while in touch with the cluster; `away` names parts that do not answer; ?verbose",
+    about:
+      "200 while in contact with the cluster; `away` lists the dependencies that are unreachable; ?verbose",
     query: {
       verbose: "adds the services, the clock, and each part with since when and what it affects",
     },
@@ -118,8 +125,8 @@ export const nodeRoutes: readonly Endpoint[] = [
     path: "/login",
     about: 'signs in with a wallet: {"address"} gives a message; it and its "signature", a token',
     body: {
-      address: "the wallet's: the answer has a `message` to sign",
-      message: "as it was given",
+      address: "the wallet's address; the response has a `message` to sign",
+      message: "the message from the first response, unchanged",
       signature: "the wallet's, over the message (EIP-191, or EIP-1271 for a contract)",
     },
     handle: login,
@@ -155,7 +162,8 @@ export const nodeRoutes: readonly Endpoint[] = [
     path: "/docs/{file}",
     about: "the files that /docs loads",
     type: "*/*",
-    handle: (_parts, { req }) => docsFile(req.param("file") ?? "", req.header("if-none-match")),
+    handle: (_dependencies, { req }) =>
+      docsFile(req.param("file") ?? "", req.header("if-none-match")),
   },
   {
     method: "GET",
@@ -173,80 +181,90 @@ export const nodeRoutes: readonly Endpoint[] = [
   },
 ];
 
-async function status({ service, services }: AppOptions, context: Context): Promise<Answer> {
-  const request = { service, route: "GET /status", shown: shownIn(context) };
-  return answerJson(await withAddedFields(services, request, service.status()));
+async function status({ service, services }: AppOptions, context: Context): Promise<HttpResponse> {
+  const request = { service, route: "GET /status", shown: getCredentials(context) };
+  return jsonResponse(await withAddedFields(services, request, service.status()));
 }
 
-function members({ service }: AppOptions): Answer {
-  return answerJson(service.members());
+function members({ service }: AppOptions): HttpResponse {
+  return jsonResponse(service.members());
 }
 
-function peers({ service }: AppOptions): Answer {
-  return answerJson(service.peers());
+function peers({ service }: AppOptions): HttpResponse {
+  return jsonResponse(service.peers());
 }
 
-function live({ service }: AppOptions): Answer {
+function live({ service }: AppOptions): HttpResponse {
   const report = service.live();
-  return answerJson({ ...report, reasons: explainNullFields(report) });
+  return jsonResponse({ ...report, reasons: explainNullFields(report) });
 }
 
-async function log({ service, services, jobs }: Parts, context: Context): Promise<Answer> {
-  const query = readQuery(searchOf(context), ["from", "limit"]);
-  const limit = wholeNumber(query, "limit", { min: 1, max: 1_000, otherwise: 100 });
+async function log(
+  { service, services, jobs }: RouteDependencies,
+  context: Context,
+): Promise<HttpResponse> {
+  const query = readQuery(getQueryString(context), ["from", "limit"]);
+  const limit = readInteger(query, "limit", { min: 1, max: 1_000, otherwise: 100 });
   const latest = Math.max(1, (service.status().commitIndex ?? 0) - limit + 1);
-  const from = wholeNumber(query, "from", {
+  const from = readInteger(query, "from", {
     min: 1,
     max: Number.MAX_SAFE_INTEGER,
     otherwise: latest,
   });
-  const shown = shownIn(context);
-  const mayRead = createReadFilter(await readCallerRights(service, shown));
+  const credentials = getCredentials(context);
+  const mayRead = createReadFilter(await readCallerRights(service, credentials));
   const read = () => service.log(from, limit, mayRead);
   // Clients of earlier systems send no parameters. Their fields would make a large page a third larger.
-  if (searchOf(context) !== "") return jobs.inSteps(logSteps(read));
+  if (getQueryString(context) !== "") return jobs.inSteps(logSteps(read));
   const entries: LogRecord[] = [];
-  const answer = await jobs.inSteps(logSteps(read, (entry) => entries.push(entry)));
-  const request = { service, route: "GET /log", shown };
-  const added = answerJson(await computeAddedFields(services, request, { entries })).body;
-  if (added === "{}") return answer;
-  return { ...answer, body: `${answer.body.slice(0, -1)},${added.slice(1)}` };
+  const response = await jobs.inSteps(logSteps(read, (entry) => entries.push(entry)));
+  const request = { service, route: "GET /log", shown: credentials };
+  const added = jsonResponse(await computeAddedFields(services, request, { entries })).body;
+  if (added === "{}") return response;
+  return { ...response, body: `${response.body.slice(0, -1)},${added.slice(1)}` };
 }
 
 /** A page ends early, after the entry with which it has grown as long as the longest answer of the store. */
-function* logSteps(read: () => LogPage, onEntry?: (entry: LogRecord) => void): Steps<Answer> {
+function* logSteps(read: () => LogPage, onEntry?: (entry: LogRecord) => void): Steps<HttpResponse> {
   const { entries, ...bounds } = read();
   const texts: string[] = [];
   let length = 0;
   for (const entry of entries) {
-    const { body } = answerJson(entry);
+    const { body } = jsonResponse(entry);
     onEntry?.(entry);
     texts.push(body);
     length += body.length;
     if (length > rangeBytesMax) break;
     yield;
   }
-  const answer = answerJson(bounds);
-  return { ...answer, body: `{"entries":[${texts.join(",")}],${answer.body.slice(1)}` };
+  const response = jsonResponse(bounds);
+  return { ...response, body: `{"entries":[${texts.join(",")}],${response.body.slice(1)}` };
 }
 
-async function receipt({ service }: AppOptions, context: Context): Promise<Answer> {
-  const index = position("index", context.req.param("index") ?? "");
-  const shown = shownIn(context);
-  const mayRead = createReadFilter(await readCallerRights(service, shown));
-  return answerJson(await service.receipt(index, mayRead).catch(createDenialHandler(shown)));
+async function receipt({ service }: AppOptions, context: Context): Promise<HttpResponse> {
+  const index = parseLogIndex("index", context.req.param("index") ?? "");
+  const credentials = getCredentials(context);
+  const mayRead = createReadFilter(await readCallerRights(service, credentials));
+  return jsonResponse(
+    await service.receipt(index, mayRead).catch(createDenialHandler(credentials)),
+  );
 }
 
-async function proof(parts: Parts, context: Context<Bindings>): Promise<Answer> {
-  const key = bytesIn(searchOf(context), "key");
-  const isOpen = listKeysWithOption("provable", parts.services).some((keys) => isWithin(key, keys));
-  if (!isOpen) await requireReadable(parts, context, key);
-  const leave = parts.proofShares.take(getClientNetwork(context.env?.incoming));
-  if (leave === null) throw overloaded("too many proofs are asked for already");
-  const signed = await parts.service.proof(key).finally(leave);
+async function proof(
+  dependencies: RouteDependencies,
+  context: Context<Bindings>,
+): Promise<HttpResponse> {
+  const key = readBytesParameter(getQueryString(context), "key");
+  const isOpen = listKeysWithOption("provable", dependencies.services).some((keys) =>
+    isWithin(key, keys),
+  );
+  if (!isOpen) await requireReadable(dependencies, context, key);
+  const release = dependencies.proofShares.take(getClientNetwork(context.env?.incoming));
+  if (release === null) throw overloaded("too many proofs are asked for already");
+  const signed = await dependencies.service.proof(key).finally(release);
   // The proof may be of a later moment, when this caller may no longer read the key.
-  if (!isOpen) await requireReadable(parts, context, key);
-  return parts.jobs(() => answerJson(toProofJson(signed)));
+  if (!isOpen) await requireReadable(dependencies, context, key);
+  return dependencies.jobs(() => jsonResponse(toProofJson(signed)));
 }
 
 async function requireReadable(
@@ -255,92 +273,102 @@ async function requireReadable(
   key: Bytes,
   consistency: Consistency = "local",
 ): Promise<void> {
-  const rights = await readCallerRights(service, shownIn(context), consistency);
+  const rights = await readCallerRights(service, getCredentials(context), consistency);
   if (createReadFilter(rights)(key)) return;
   const reason = `permission denied: ${quoted(Buffer.from(key, "latin1").toString())}`;
-  createDenialHandler(shownIn(context))(new CallError({ code: "command.denied", reason }, reason));
+  createDenialHandler(getCredentials(context))(
+    new CallError({ code: "command.denied", reason }, reason),
+  );
 }
 
-async function health({ service, services }: AppOptions, context: Context): Promise<Answer> {
+async function health({ service, services }: AppOptions, context: Context): Promise<HttpResponse> {
   // Other parameters are ignored: monitors add some to get past caches, and etcd's have their own.
-  const verbose = new URLSearchParams(searchOf(context)).get("verbose");
+  const verbose = new URLSearchParams(getQueryString(context)).get("verbose");
   const isVerbose = verbose !== null && verbose !== "false" && verbose !== "0";
   const details = isVerbose && {
     parts: await service.parts(),
     clock: service.clock(),
-    services: services.filter(isAtWork).map(({ name }) => name),
+    services: services.filter(isActive).map(({ name }) => name),
   };
   const away = service.status().away?.map(({ part }) => part);
   const more = { ...(away && { away }), ...details };
   const now = service.health();
   if (!now.ok) throw new RequestError({ code: "node.unhealthy", more }, now.reason);
-  const request = { service, route: "GET /health", shown: shownIn(context) };
+  const request = { service, route: "GET /health", shown: getCredentials(context) };
   // The field `health` is for monitors of etcd.
-  return answerJson(await withAddedFields(services, request, { ...now, health: "true", ...more }));
+  return jsonResponse(
+    await withAddedFields(services, request, { ...now, health: "true", ...more }),
+  );
 }
 
-/** Others only reserve keys. */
-const isAtWork = ({ calls, daemons, timers, effects }: AnyService): boolean =>
+/** Inactive services only reserve keys. */
+const isActive = ({ calls, daemons, timers, effects }: AnyService): boolean =>
   calls.length + daemons.size + timers.size + effects.size > 0;
 
 /** Report data has 64 bytes, and this boot's statement takes 32 of them. */
 const nonceBytesMax = 32;
 
-async function attestation({ service }: AppOptions, context: Context): Promise<Answer> {
-  const query = readQuery(searchOf(context), ["nonce"]);
-  return answerJson(await service.attestation(hex(query, "nonce", nonceBytesMax)));
+async function attestation({ service }: AppOptions, context: Context): Promise<HttpResponse> {
+  const query = readQuery(getQueryString(context), ["nonce"]);
+  return jsonResponse(await service.attestation(readHex(query, "nonce", nonceBytesMax)));
 }
 
-async function login({ service, login }: Parts, context: Context): Promise<Answer> {
+async function login(
+  { service, login }: RouteDependencies,
+  context: Context,
+): Promise<HttpResponse> {
   const names = ["address", "message", "signature"] as const;
   const body = await readBody(context.req.raw);
-  const given = await readTexts(body, names, '{"address": "0x…"}');
-  if (Object.keys(given).length === 0) {
+  const fields = await readStringFields(body, names, '{"address": "0x…"}');
+  if (Object.keys(fields).length === 0) {
     // Only a certificate is accepted here, because a token must not prolong itself.
-    const { socket } = shownIn(context);
+    const { socket } = getCredentials(context);
     const user = await findCertificateUser(service, socket);
     if (user !== null) {
-      return answerJson({ token: await login.issueToken(user, getCertificateExpiryMs(socket)) });
+      return jsonResponse({ token: await login.issueToken(user, getCertificateExpiryMs(socket)) });
     }
   }
-  const { address = "", message, signature = "" } = given;
-  if (message !== undefined) return answerJson({ token: await login.accept(message, signature) });
+  const { address = "", message, signature = "" } = fields;
+  if (message !== undefined) return jsonResponse({ token: await login.accept(message, signature) });
   const site = context.req.header("origin") ?? new URL(context.req.url).origin;
-  return answerJson({ message: login.offer(address, site) });
+  return jsonResponse({ message: login.offer(address, site) });
 }
 
-async function admission({ admission, jobs }: Parts, context: Context): Promise<Answer> {
+async function admission(
+  { admission, jobs }: RouteDependencies,
+  context: Context,
+): Promise<HttpResponse> {
   const body = await readBody(context.req.raw, proofBytesMax);
   const proof = await readFields(body, proofFields, "{}");
-  if (Object.keys(proof).length === 0) return answerJson(admission.offer());
+  if (Object.keys(proof).length === 0) return jsonResponse(admission.offer());
   // Reading an event log takes milliseconds, before anything is known about the sender.
-  return answerJson(await jobs(() => admission.accept(proof)));
+  return jsonResponse(await jobs(() => admission.accept(proof)));
 }
 
-/** Most of a proof is the event log. */
+/** Maximum number of of a proof is the event log. */
 const proofBytesMax = 256 * 1_024;
 
-async function metrics({ service }: AppOptions): Promise<Answer> {
-  return answerText(await service.metrics());
+async function metrics({ service }: AppOptions): Promise<HttpResponse> {
+  return textResponse(await service.metrics());
 }
 
 /** Cached for each list of routes: a description takes some ten milliseconds to make. */
-const descriptions = new WeakMap<Parts["endpoints"], Answer>();
+const descriptions = new WeakMap<RouteDependencies["endpoints"], HttpResponse>();
 
-function openapi({ endpoints, service }: Parts): Answer {
+function openapi({ endpoints, service }: RouteDependencies): HttpResponse {
   const known = descriptions.get(endpoints);
   if (known !== undefined) return known;
-  const made = answerJson(describeApi(endpoints, service.status().node.version));
-  descriptions.set(endpoints, made);
-  return made;
+  const response = jsonResponse(describeApi(endpoints, service.status().node.version));
+  descriptions.set(endpoints, response);
+  return response;
 }
 
-function consoleFile(_parts: Parts, context: Context): Answer {
-  return answerFile(context.req.param("file") ?? "");
+function consoleFile(_dependencies: RouteDependencies, context: Context): HttpResponse {
+  return consoleFileResponse(context.req.param("file") ?? "");
 }
 
-function list({ service, endpoints }: Parts, context: Context): Answer {
-  if (wantsPage(context.req.header("accept"))) return answerPage(service);
+function list({ service, endpoints }: RouteDependencies, context: Context): HttpResponse {
+  if (wantsPage(context.req.header("accept"))) return consolePageResponse(service);
   const rows = endpoints.map(({ method, path, about }) => ({ method, path, about }));
-  return answerJson({ endpoints: rows });
+  return jsonResponse({ endpoints: rows });
 }

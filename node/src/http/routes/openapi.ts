@@ -10,11 +10,11 @@ import { isWrite } from "../../framework/rights.ts";
 import { serviceKey } from "../../framework/tables.ts";
 import { jsonType } from "../message/answer.ts";
 import { problemType } from "../message/problem.ts";
-import { type Json, type Taken, takenByAlias } from "./aliasDocs.ts";
-import { levels } from "./calls.ts";
+import { describeAlias, type Json, type OperationSchema } from "./aliasDocs.ts";
+import { consistencyLevels } from "./calls.ts";
 
 /** The description of a route. */
-export type Described = {
+export type RouteDescription = {
   readonly method: string;
   /** Parameters are in braces: `{id}`. */
   readonly path: string;
@@ -23,7 +23,7 @@ export type Described = {
   readonly query?: Texts;
   /** The fields of the JSON body, described in words. */
   readonly body?: Texts;
-  /** The media type of the answer; JSON by default. */
+  /** The media type of the response; JSON by default. */
   readonly type?: string;
   /** The service's call behind it; unset for the node's own routes. */
   readonly declared?: { readonly definition: AnyService; readonly call: Call };
@@ -32,11 +32,11 @@ export type Described = {
 };
 
 type Texts = Readonly<Record<string, string>>;
-export function describeApi(routes: readonly Described[], version: string): Json {
+export function describeApi(routes: readonly RouteDescription[], version: string): Json {
   const byPath = Map.groupBy(routes, ({ path }) => path);
   const paths = [...byPath].map(([path, methods]) => {
     const operations = methods.map((route) => {
-      return [route.method.toLowerCase(), operationOf(route, routes)] as const;
+      return [route.method.toLowerCase(), describeOperation(route, routes)] as const;
     });
     return [path, Object.fromEntries(operations)] as const;
   });
@@ -52,7 +52,7 @@ export function describeApi(routes: readonly Described[], version: string): Json
   };
 }
 
-const description = `Any member answers every call; a follower passes commands on to the leader.
+const description = `Any member accepts every call; a follower forwards commands to the leader.
 
 \`POST /v3/…\` and gRPC on this port are etcd's API, which [etcd describes](https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/), as is \`GET /version\`.`;
 
@@ -99,30 +99,35 @@ const problem = {
 } as const;
 
 /** @param routes all routes, to find the one that an alias stands for */
-function operationOf(route: Described, routes: readonly Described[]): Json {
+function describeOperation(route: RouteDescription, routes: readonly RouteDescription[]): Json {
   const { path, about, alias, declared } = route;
   // References are relative to their place in the document.
-  const taken = (to: string) => takenBy({ ...routeOf(routes, to), method: route.method, path });
+  const operationSchema = (to: string) =>
+    describeRoute({ ...findRoute(routes, to), method: route.method, path });
   const own =
     alias === undefined
-      ? describeAddedFields(takenBy(route), route, routes)
-      : takenByAlias(alias, taken);
+      ? describeAddedFields(describeRoute(route), route, routes)
+      : describeAlias(alias, operationSchema);
   const names = [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name);
   const inPath = names.map((name) => ({ name, in: "path", required: true, schema: text }));
   const parameters = [...inPath, ...own.parameters];
-  const { body, answers } = own;
+  const { body, responses } = own;
   return {
     tags: [alias === undefined ? (declared?.definition.name ?? "node") : "other names"],
     summary: declared?.call.options.about ?? about,
-    ...(declared === undefined ? {} : { description: permissionOf(declared) }),
+    ...(declared === undefined ? {} : { description: describePermission(declared) }),
     ...(parameters.length === 0 ? {} : { parameters }),
     ...(body === null ? {} : { requestBody: body }),
-    responses: { ...answers, default: { $ref: "#/components/responses/Problem" } },
+    responses: { ...responses, default: { $ref: "#/components/responses/Problem" } },
   };
 }
 
 /** Adds the fields that services declare for this route to the description of its response. */
-function describeAddedFields(taken: Taken, route: Described, routes: readonly Described[]): Taken {
+function describeAddedFields(
+  operationSchema: OperationSchema,
+  route: RouteDescription,
+  routes: readonly RouteDescription[],
+): OperationSchema {
   const { method, path, declared } = route;
   const name = declared?.call.route ?? `${method} ${path}`;
   const sources = declared === undefined ? routes : [route];
@@ -130,29 +135,33 @@ function describeAddedFields(taken: Taken, route: Described, routes: readonly De
   const shapes = [...services].flatMap(({ options }) => {
     return options.addedFields?.[name]?.schema.shape ?? [];
   });
-  if (shapes.length === 0) return taken;
-  const place = ["paths", path, method.toLowerCase(), "responses", "200", "content", jsonType];
+  if (shapes.length === 0) return operationSchema;
+  const pointer = ["paths", path, method.toLowerCase(), "responses", "200", "content", jsonType];
   const returns = declared?.call.options.returns;
   const added = z.looseObject(Object.assign({}, ...shapes));
   const whole = returns instanceof z.ZodObject ? added.extend(returns.shape) : added;
-  const content = { [jsonType]: { schema: schemaOf(whole, "output", [...place, "schema"]) } };
+  const content = { [jsonType]: { schema: toJsonSchema(whole, "output", [...pointer, "schema"]) } };
   const description = "Its own fields, and those that clients of an earlier system read.";
-  return { ...taken, answers: { 200: { description, content } } };
+  return { ...operationSchema, responses: { 200: { description, content } } };
 }
 
-function routeOf(routes: readonly Described[], to: string): Described {
+function findRoute(routes: readonly RouteDescription[], to: string): RouteDescription {
   const [method, path] = to.replace(/:(\w+)/g, "{$1}").split(" ");
   const found = routes.find((route) => route.method === method && route.path === path);
   // The node may run without the service that the alias stands for.
   return found ?? { method: "", path: "", about: "" };
 }
 
-function takenBy(route: Described): Taken {
+function describeRoute(route: RouteDescription): OperationSchema {
   const { declared } = route;
-  return declared === undefined ? takenByNode(route) : takenByCall(route, declared);
+  return declared === undefined ? describeNodeRoute(route) : describeServiceCall(route, declared);
 }
 
-function takenByNode({ query = {}, body, type = jsonType }: Described): Taken {
+function describeNodeRoute({
+  query = {},
+  body,
+  type = jsonType,
+}: RouteDescription): OperationSchema {
   const described = ([name, about]: [string, string]) => ({
     name,
     in: "query",
@@ -166,18 +175,18 @@ function takenByNode({ query = {}, body, type = jsonType }: Described): Taken {
   return {
     parameters: Object.entries(query).map((each) => ({ ...described(each), schema: text })),
     body: body === undefined ? null : { content: { [jsonType]: { schema } } },
-    answers: { 200: { description: "As asked.", content: { [type]: {} } } },
+    responses: { 200: { description: "Success.", content: { [type]: {} } } },
   };
 }
 
-function takenByCall(
-  { method, path }: Described,
-  { call }: NonNullable<Described["declared"]>,
-): Taken {
-  if (call.kind === "raw") return takenRaw(method);
+function describeServiceCall(
+  { method, path }: RouteDescription,
+  { call }: NonNullable<RouteDescription["declared"]>,
+): OperationSchema {
+  if (call.kind === "raw") return describeRawCall(method);
   const { query, body, returns } = call.options;
   const operation = ["paths", path, method.toLowerCase()];
-  const querySchema = query === undefined ? {} : schemaOf(query, "input", operation);
+  const querySchema = query === undefined ? {} : toJsonSchema(query, "input", operation);
   const { properties = {}, required = [] } = querySchema as {
     properties?: Json;
     required?: string[];
@@ -185,78 +194,89 @@ function takenByCall(
   const parameters = Object.entries(properties).map(([name, schema]) => {
     return { name, in: "query", required: required.includes(name), schema: schema as Json };
   });
-  const place = [...operation, "requestBody", "content", jsonType, "schema"];
+  const pointer = [...operation, "requestBody", "content", jsonType, "schema"];
   return {
-    parameters: [...parameters, ...(call.kind === "command" ? ofCommands : ofQueries)],
+    parameters: [...parameters, ...(call.kind === "command" ? commandParameters : queryParameters)],
     body:
       body === undefined
         ? null
         : {
             required: !body.safeParse(undefined).success,
-            content: { [jsonType]: { schema: schemaOf(body, "input", place) } },
+            content: { [jsonType]: { schema: toJsonSchema(body, "input", pointer) } },
           },
-    answers: answersOf(call, returns, operation),
+    responses: describeResponses(call, returns, operation),
   };
 }
 
 /** Raw routes take and return bytes. Only the service knows more about them. */
-function takenRaw(method: string): Taken {
+function describeRawCall(method: string): OperationSchema {
   return {
     parameters: [],
     body: method === "GET" ? null : { content: { "application/octet-stream": {} } },
-    answers: { 200: { description: "What it serves.", content: { "*/*": {} } } },
+    responses: {
+      200: { description: "The content that the service serves.", content: { "*/*": {} } },
+    },
   };
 }
 
-function answersOf({ kind }: Call, returns: z.ZodType | undefined, operation: string[]): Json {
-  const place = [...operation, "responses", "200", "content", jsonType, "schema"];
-  const schema = returns === undefined ? {} : schemaOf(returns, "output", place);
-  const done = { description: "What it returns.", content: { [jsonType]: { schema } } };
+function describeResponses(
+  { kind }: Call,
+  returns: z.ZodType | undefined,
+  operation: string[],
+): Json {
+  const pointer = [...operation, "responses", "200", "content", jsonType, "schema"];
+  const schema = returns === undefined ? {} : toJsonSchema(returns, "output", pointer);
+  const done = { description: "The call's result.", content: { [jsonType]: { schema } } };
   if (kind === "watch") {
     const events = { "text/event-stream": { schema: text } };
     return { 200: { ...done, content: { ...done.content, ...events } } };
   }
   // Unless it declares `returns`, only the call itself knows whether it returns anything.
   if (kind !== "command" || returns !== undefined) return { 200: done };
-  return { 200: done, 204: { description: "Done; it returns nothing." } };
+  return { 200: done, 204: { description: "Success, without a result." } };
 }
 
-const ofCommands = [
+const commandParameters = [
   {
     name: "Idempotency-Key",
     in: "header",
-    description: "A command that comes again with the same key is answered as the first time.",
+    description:
+      "A command that is repeated with the same key gets the same response as the first time.",
     schema: { ...text, minLength: 1, maxLength: 255 },
   },
   {
     name: "forward",
     in: "query",
-    description: "`false`: a follower answers 421 with the leader's URL.",
+    description: "`false`: a follower responds 421 with the leader's URL.",
     schema: { type: "boolean", default: true },
   },
 ] as const;
 
-const ofQueries = [
+const queryParameters = [
   {
     name: "consistency",
     in: "query",
-    description: "`local`: by what this member has applied. `uncommitted`: with all that it holds.",
-    schema: { enum: levels, default: levels[0] },
+    description:
+      "`local`: reads what this member has applied. `uncommitted`: also reads its uncommitted entries.",
+    schema: { enum: consistencyLevels, default: consistencyLevels[0] },
   },
 ] as const;
 
-function permissionOf({ definition, call }: NonNullable<Described["declared"]>): string {
+function describePermission({
+  definition,
+  call,
+}: NonNullable<RouteDescription["declared"]>): string {
   if (call.options.open === true) return "Open to anyone, even with permissions on.";
   const right = isWrite(call) ? "write" : "read";
   const key = serviceKey(definition.name);
   return `With permissions on, for users who may ${right} \`${key}\` or \`${key}/${call.route}\`.`;
 }
 
-/** @param place where the schema goes in the document, because its own references are relative to that */
-function schemaOf(schema: z.ZodType, io: "input" | "output", place: readonly string[]): Json {
+/** @param pointer where the schema goes in the document, because its own references are relative to that */
+function toJsonSchema(schema: z.ZodType, io: "input" | "output", pointer: readonly string[]): Json {
   // Dates and the like exist only in the author's code. A client sees their JSON form.
-  const { $schema: _, ...made } = z.toJSONSchema(schema, { io, unrepresentable: "any" });
-  const steps = place.map((step) => step.replaceAll("~", "~0").replaceAll("/", "~1"));
+  const { $schema: _, ...jsonSchema } = z.toJSONSchema(schema, { io, unrepresentable: "any" });
+  const steps = pointer.map((step) => step.replaceAll("~", "~0").replaceAll("/", "~1"));
   const root = `"$ref":"#/${steps.map(encodeURIComponent).join("/")}`;
-  return JSON.parse(JSON.stringify(made).replaceAll('"$ref":"#', root));
+  return JSON.parse(JSON.stringify(jsonSchema).replaceAll('"$ref":"#', root));
 }

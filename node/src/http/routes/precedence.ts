@@ -2,13 +2,13 @@
 
 /** Sorts paths: a fixed segment goes before a parameter, from left to right. */
 export function byPrecedence(one: { readonly path: string }, other: { readonly path: string }) {
-  const [a, b] = [kindsOf(one.path), kindsOf(other.path)];
+  const [a, b] = [segmentKinds(one.path), segmentKinds(other.path)];
   if (a === b) return 0;
   return a < b ? -1 : 1;
 }
 
 /** @param path its parameters are in braces */
-export function standsFor(path: string, requested: string): boolean {
+export function matchesPath(path: string, requested: string): boolean {
   const [segments, sent] = [path.split("/"), requested.split("/")];
   return (
     segments.length === sent.length &&
@@ -17,5 +17,5 @@ export function standsFor(path: string, requested: string): boolean {
 }
 
 const isParameter = (segment: string): boolean => segment.startsWith("{");
-const kindsOf = (path: string): string =>
+const segmentKinds = (path: string): string =>
   path.replace(/[^/]+/g, (segment) => (isParameter(segment) ? "1" : "0"));

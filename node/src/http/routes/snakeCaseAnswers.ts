@@ -1,54 +1,63 @@
 /**
- * With `SNAKE_CASE=on`, answers have each field's name in snake_case beside ours. Clients of earlier systems share some
- * paths with our own programs, and nothing in a request tells the two apart.
+ * With `SNAKE_CASE=on`, responses have each field's name in snake_case beside ours. Clients of earlier systems share
+ * some paths with our own programs, and nothing in a request tells the two apart.
  */
 import { snakeCase } from "../../framework/alias.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Steps } from "../../store/steps.ts";
-import { type Answer, answerSteps, jsonType } from "../message/answer.ts";
+import { type HttpResponse, jsonResponseInSteps, jsonType } from "../message/answer.ts";
 import type { Endpoint } from "./endpoint.ts";
 
-/** The services that those clients call. Others answer with users' files, or with tables by users' names. */
-const known = new Set(["workers", "jobs", "events", "governance", "privacy", "benchmark"]);
+/** The services that those clients call. Others respond with users' files, or with tables by users' names. */
+const snakeCaseServices = new Set([
+  "workers",
+  "jobs",
+  "events",
+  "governance",
+  "privacy",
+  "benchmark",
+]);
 /** Users or their contracts choose the names inside these fields, or a wallet takes them as they are. */
-const foreign = new Set(["env", "args", "parameters", "transactions"]);
+const verbatimFields = new Set(["env", "args", "parameters", "transactions"]);
 const camelCase = /^[a-z][a-z0-9]*[A-Z][a-zA-Z0-9]*$/;
-/** Some 0.2 ms of work. */
+/** About 0.2 ms of work. */
 const itemsAtOnce = 10;
 
-export const answersInSnakeCase = ({ name }: AnyService): boolean => known.has(name);
+export const usesSnakeCase = ({ name }: AnyService): boolean => snakeCaseServices.has(name);
 
 export function withSnakeCase(endpoint: Endpoint): Endpoint {
   const { alias, declared, handle } = endpoint;
-  const isMeant = declared ? answersInSnakeCase(declared.definition) : alias !== undefined;
-  if (!isMeant) return endpoint;
-  return { ...endpoint, handle: async (...given) => widened(await handle(...given)) };
+  const applies = declared ? usesSnakeCase(declared.definition) : alias !== undefined;
+  if (!applies) return endpoint;
+  return { ...endpoint, handle: async (...args) => addSnakeCase(await handle(...args)) };
 }
 
-async function widened(own: Answer | Response): Promise<Answer | Response> {
-  const isResponse = own instanceof Response;
-  const type = isResponse ? own.headers.get("content-type") : own.type;
-  if (isResponse && type === "text/event-stream" && own.body !== null) {
-    return new Response(own.body.pipeThrough(widenedEvents()), { headers: own.headers });
+async function addSnakeCase(original: HttpResponse | Response): Promise<HttpResponse | Response> {
+  const isResponse = original instanceof Response;
+  const type = isResponse ? original.headers.get("content-type") : original.type;
+  if (isResponse && type === "text/event-stream" && original.body !== null) {
+    return new Response(original.body.pipeThrough(createSnakeCaseTransform()), {
+      headers: original.headers,
+    });
   }
-  if (own.status !== 200 || type !== jsonType || !own.body) return own;
-  const text = isResponse ? await own.text() : own.body;
-  const answer = await clientWork.runSteps(widenedSteps(text));
-  return isResponse ? answer : { ...own, body: answer.body };
+  if (original.status !== 200 || type !== jsonType || !original.body) return original;
+  const text = isResponse ? await original.text() : original.body;
+  const extended = await clientWork.runSteps(addSnakeCaseInSteps(text));
+  return isResponse ? extended : { ...original, body: extended.body };
 }
 
 /** Each piece of a watch's stream has whole events. WebSockets are made from the same stream. */
-function widenedEvents(): TransformStream<Uint8Array, Uint8Array> {
+function createSnakeCaseTransform(): TransformStream<Uint8Array, Uint8Array> {
   return new TransformStream({
     async transform(piece, controller) {
       const lines = Buffer.from(piece).toString().split("\n");
-      controller.enqueue(Buffer.from(await clientWork.runSteps(widenedLines(lines))));
+      controller.enqueue(Buffer.from(await clientWork.runSteps(addSnakeCaseToLines(lines))));
     },
   });
 }
 
-function* widenedLines(lines: string[]): Steps<string> {
+function* addSnakeCaseToLines(lines: string[]): Steps<string> {
   const start = "data: ";
   for (const [at, line] of lines.entries()) {
     if (!line.startsWith(start)) continue;
@@ -58,20 +67,20 @@ function* widenedLines(lines: string[]): Steps<string> {
   return lines.join("\n");
 }
 
-function* widenedSteps(text: string): Steps<Answer> {
+function* addSnakeCaseInSteps(text: string): Steps<HttpResponse> {
   const value: unknown = JSON.parse(text);
-  if (!Array.isArray(value)) return yield* answerSteps(inBothCases(value));
+  if (!Array.isArray(value)) return yield* jsonResponseInSteps(inBothCases(value));
   const items: unknown[] = [];
   for (const item of value) if (items.push(inBothCases(item)) % itemsAtOnce === 0) yield;
-  return yield* answerSteps(items);
+  return yield* jsonResponseInSteps(items);
 }
 
 export function inBothCases(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(inBothCases);
   // Typed data (EIP-712) is signed with all its names.
   if (typeof value !== "object" || value === null || "primaryType" in value) return value;
-  const fields = Object.entries(value).flatMap(([name, own]) => {
-    const inner = foreign.has(name) ? own : inBothCases(own);
+  const fields = Object.entries(value).flatMap(([name, original]) => {
+    const inner = verbatimFields.has(name) ? original : inBothCases(original);
     const isNew = camelCase.test(name) && !Object.hasOwn(value, snakeCase(name));
     return (isNew ? [name, snakeCase(name)] : [name]).map((each) => [each, inner] as const);
   });

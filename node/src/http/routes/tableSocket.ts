@@ -2,7 +2,7 @@
  * A watched table over a WebSocket, for clients that read no server-sent events. Each of those events is one message:
  * `{"event": "change", "id": 17, "changes": […]}`. The route itself checks permissions and makes the events.
  *
- * Liveness assumes: a client that takes nothing loses its stream when others need the room.
+ * Liveness assumes: a client that reads nothing loses its stream when others need the room.
  */
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
@@ -16,9 +16,9 @@ const [ended, goingAway] = [1000, 1001];
 
 export type TableSockets = ReturnType<typeof serveTableSockets>;
 
-/** @param answer the app's own handler for requests */
+/** @param dispatch the app's own handler for requests */
 export function serveTableSockets(
-  answer: (request: Request, env: { incoming: IncomingMessage }) => Response | Promise<Response>,
+  dispatch: (request: Request, env: { incoming: IncomingMessage }) => Response | Promise<Response>,
   streamsMax = 256,
 ) {
   const server = new WebSocketServer({ noServer: true, maxPayload: 1, perMessageDeflate: false });
@@ -26,7 +26,7 @@ export function serveTableSockets(
   const networks = new Map<WebSocket, string>();
 
   /** At the limit, a network with at least two streams more than this one loses its oldest. */
-  function findPlace(network: string): boolean {
+  function makeRoomFor(network: string): boolean {
     if (networks.size < streamsMax) return true;
     const byNetwork = Map.groupBy(networks.keys(), (client) => networks.get(client));
     const most = [...byNetwork.values()].reduce((a, b) => (b.length > a.length ? b : a));
@@ -50,7 +50,7 @@ export function serveTableSockets(
     }
   }
 
-  async function pass(reader: ReadableStreamDefaultReader<Uint8Array>, client: WebSocket) {
+  async function forwardEvents(reader: ReadableStreamDefaultReader<Uint8Array>, client: WebSocket) {
     // Each piece of the stream has whole events.
     for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
       makeRoom();
@@ -61,14 +61,14 @@ export function serveTableSockets(
   }
 
   return {
-    async welcome(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
+    async accept(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
       const headers = new Headers({ accept: "text/event-stream" });
       for (const name of ["authorization", "origin", "last-event-id"]) {
         const value = request.headers[name];
         if (typeof value === "string") headers.set(name, value);
       }
-      const asked = new Request(`http://member${request.url}`, { headers });
-      const response = await answer(asked, { incoming: request });
+      const streamRequest = new Request(`http://member${request.url}`, { headers });
+      const response = await dispatch(streamRequest, { incoming: request });
       // Another route may take precedence over a watch with parameters in its path.
       const isStream = response.headers.get("content-type") === "text/event-stream";
       const reader = isStream ? response.body?.getReader() : undefined;
@@ -77,12 +77,12 @@ export function serveTableSockets(
       if (socket.destroyed) return stop();
       socket.once("close", stop);
       const network = getClientNetwork(request);
-      if (!findPlace(network)) return refuse(socket, 503, tooMany);
+      if (!makeRoomFor(network)) return refuse(socket, 503, tooMany);
       server.handleUpgrade(request, socket, head, (client) => {
         networks.set(client, network);
         client.once("close", () => networks.delete(client));
         client.on("error", () => client.terminate());
-        pass(reader, client).catch(() => client.terminate());
+        forwardEvents(reader, client).catch(() => client.terminate());
       });
     },
     close(): void {
@@ -102,7 +102,7 @@ const tooMany = JSON.stringify({
 function send(client: WebSocket, event: string): Promise<unknown> {
   const [, kind, id, data] = /^event: (\w+)\nid: (\d+)\ndata: \{(.*)$/s.exec(event) ?? [];
   return new Promise((resolve) => {
-    // The stream's sign of life.
+    // The stream's heartbeat.
     if (data === undefined) client.ping(undefined, undefined, resolve);
     else client.send(`{"event":"${kind}","id":${id},${data}`, resolve);
   });

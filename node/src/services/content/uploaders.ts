@@ -5,7 +5,7 @@
  */
 import type { Rows } from "../../framework/tables.ts";
 import { jobTables } from "../jobs/tables.ts";
-import { address, type Signer, signCall, signerOf } from "../signed.ts";
+import { address, recoverSigner, type Signer, signCall } from "../signed.ts";
 import { type Domain, typedCall } from "../typedCall.ts";
 
 /** The jobs' table, which is only read here. */
@@ -31,5 +31,5 @@ export function findUploader(
 }
 
 export function hasSigned(by: string, cid: string, query: URLSearchParams, domain: Domain) {
-  return signerOf(typedCall(domain, uploadCall(cid)), query.get("signature") ?? "") === by;
+  return recoverSigner(typedCall(domain, uploadCall(cid)), query.get("signature") ?? "") === by;
 }

@@ -1,7 +1,7 @@
 /** Chooses the members on which new replicas start. It changes nothing. */
 import type { Rows } from "../../framework/tables.ts";
-import { plan, reasonFor } from "../scheduler/plan.ts";
-import { strategyFor, type WithStrategies } from "../scheduler/strategy.ts";
+import { explainAssignment, plan } from "../scheduler/plan.ts";
+import { findStrategy, type WithStrategies } from "../scheduler/strategy.ts";
 import type { Job, Worker } from "../scheduler/types.ts";
 import { checkSealedRoom, type Question, type Verdict } from "./sealedRoom.ts";
 import { lostMs, memberSilenceMs } from "./silence.ts";
@@ -135,7 +135,7 @@ function placeAmong(
     replicaOf: `${name}/${generation}`,
   });
   const jobs = Array.from({ length: count }, (_, nth) => job(nth));
-  const strategy = strategyFor(c, "containers");
+  const strategy = findStrategy(c, "containers");
   // Deployments without room are reconciled repeatedly, and a search would find none either.
   const quick = plan(hosts, jobs);
   const isSettled = strategy === undefined || quick.assignments.length === 0;
@@ -145,7 +145,7 @@ function placeAmong(
     .filter(({ worker }, nth, all) => {
       return !isOnePerMember(spec) || all.findIndex((each) => each.worker === worker) === nth;
     })
-    .map((each) => ({ member: each.worker, placement: reasonFor(chosen, each) }));
+    .map((each) => ({ member: each.worker, placement: explainAssignment(chosen, each) }));
   if (starts.length === count) return { starts, waiting: null, toAsk: [] };
   const [unplaced] = waiting;
   const why =

@@ -1,7 +1,7 @@
 /** The desired state of a deployment, as its owner declares it. */
 import { posix } from "node:path";
 import { z } from "../../framework/service.ts";
-import { sealedBy } from "../sealedEnv.ts";
+import { sealedSchema } from "../sealedEnv.ts";
 import { address } from "../signed.ts";
 
 const expectedName = "expected a name of at most 40 small letters, digits and hyphens, such as web";
@@ -107,7 +107,7 @@ const template = {
     .refine((env) => Object.keys(env).length <= variablesMax, `expected at most ${variablesMax}`)
     .default({}),
   /** More variables, which only members can read. They take precedence over `env`. */
-  sealedEnv: sealedBy("deploy --secret").nullable().default(null),
+  sealedEnv: sealedSchema("deploy --secret").nullable().default(null),
   /** A replica without ports has no network. `published`: on the member; null for any free port. */
   ports: boundedList(
     z.strictObject({ port, published: port.nullable().default(null) }),
@@ -141,7 +141,7 @@ const fields = z.strictObject({
   /** Every member listens at `at`, and passes connections to `port` of a healthy replica. */
   front: boundedList(z.strictObject({ port, at: port }), 16).optional(),
   /** A login at the image's registry, which only members can read. A new one replaces no replicas. */
-  registryAuth: sealedBy("deploy --registry-auth").nullable().default(null),
+  registryAuth: sealedSchema("deploy --registry-auth").nullable().default(null),
   constraints: z
     .strictObject({
       /** The wallets of the only members that it may run on; empty for any member. */

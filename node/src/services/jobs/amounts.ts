@@ -2,7 +2,7 @@
 import { type QueryContext, type TimerContext, table, value, z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import { isFinal } from "./lifecycle.ts";
-import { type Happening, type Job, kept } from "./schema.ts";
+import { guardedKey, type HistoryEntry, type Job } from "./schema.ts";
 
 /** Rewards of undecided jobs, those paid to workers, and those returned to creators; in the smallest unit. */
 const row = z.object({ escrowed: z.string(), paid: z.string(), refunded: z.string() });
@@ -14,15 +14,15 @@ const shownMax = 100;
 
 export const amounts = {
   /** Keyed by token. */
-  amounts: table(row, kept("amounts")),
+  amounts: table(row, guardedKey("amounts")),
   /** The first tokens that jobs used. Later ones, however many, cannot hide them. */
-  shownTokens: value(z.array(z.string()).max(shownMax), kept("shownTokens")),
+  shownTokens: value(z.array(z.string()).max(shownMax), guardedKey("shownTokens")),
 };
 type AmountTables = typeof amounts;
 
 export function updateAmounts(
   { amounts, shownTokens }: Pick<TimerContext<AmountTables, unknown>, keyof AmountTables>,
-  entry: Happening,
+  entry: HistoryEntry,
   job: Job,
 ): void {
   const transfer = findTransfer(entry, job);
@@ -49,7 +49,7 @@ export function updateAmounts(
 
 type Transfer = { readonly from: "escrowed" | null; readonly to: keyof Row | null };
 
-function findTransfer({ event, to }: Happening, { chain }: Job): Transfer | null {
+function findTransfer({ event, to }: HistoryEntry, { chain }: Job): Transfer | null {
   if (event === "funded") return { from: null, to: "escrowed" };
   if (!isFinal({ status: to })) return null;
   // After a revert, the contract never had the money.

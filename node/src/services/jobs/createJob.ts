@@ -8,12 +8,12 @@ import { sortedJson, unsigned } from "../typedCall.ts";
 import { findJob, type JobCall, refuseState, requireChainTime } from "./findJob.ts";
 import { isFinal } from "./lifecycle.ts";
 import { deleteLog } from "./log.ts";
-import { planSoon } from "./planning.ts";
-import { takeOrder } from "./postponed.ts";
+import { schedulePlanning } from "./planning.ts";
+import { applyOrder } from "./postponed.ts";
 import type { Job, Order } from "./schema.ts";
 import { applyEvent, type JobTables, saveJob, writeWithHistory } from "./tables.ts";
 import { noTotals } from "./totals.ts";
-import { postponementOf } from "./views.ts";
+import { findPostponement } from "./views.ts";
 
 export function createJob(
   c: JobTables & Pick<JobCall, "refuse">,
@@ -29,7 +29,7 @@ export function createJob(
   const { deadline, reviewSeconds, provider } = description;
   const terms = { deadline, reviewSeconds, provider, reward: "0", token: null, chain: null };
   const job = { ...newJob(c, `j${number}`, number), ...terms, creator: by, endsAt: deadline };
-  return writeWithHistory(c, null, takeOrder(c, job, description), { event: "created", by });
+  return writeWithHistory(c, null, applyOrder(c, job, description), { event: "created", by });
 }
 
 /** Anyone may submit the description, because its hash is on the chain. @param sent as it came, without defaults */
@@ -41,9 +41,12 @@ export function describeJob(c: JobTables & JobCall, sent: unknown, description: 
     const detail = `expected a description with the hash ${expected ?? "of a job on the chain"}`;
     c.refuse(409, "description.wrong", { detail, hash });
   }
-  if (job.kind !== null || postponementOf(c, job)?.description) return job;
+  if (job.kind !== null || findPostponement(c, job)?.description) return job;
   if (job.status !== "open") return refuseState(c, job);
-  return writeWithHistory(c, job, takeOrder(c, job, description), { event: "described", by: null });
+  return writeWithHistory(c, job, applyOrder(c, job, description), {
+    event: "described",
+    by: null,
+  });
 }
 
 const zeroAddress = `0x${"0".repeat(40)}`;
@@ -110,7 +113,7 @@ function onFunded(c: JobTables, event: ChainEvent, args: z.output<typeof funded>
     // If the contract is read again from its start, its payment is reported again as well.
     const chain = { ...known.chain, isTakenBack: state === "reverted", closedIn: null };
     saveJob(c, known, { ...known, chain });
-    planSoon(c);
+    schedulePlanning(c);
     return;
   }
   // A contract gives an id once: the chain has reverted the job that had it. Another contract counts from 1 again.

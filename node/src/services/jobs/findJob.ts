@@ -3,7 +3,7 @@ import type { CommandContext } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import type { Worker } from "../market/workers.ts";
 import { type Event, isFinal } from "./lifecycle.ts";
-import { planSoon } from "./planning.ts";
+import { schedulePlanning } from "./planning.ts";
 import type { Job } from "./schema.ts";
 import {
   applyEvent,
@@ -95,6 +95,6 @@ export function updateJob(c: JobTables & JobCall, job: Job, { paused, priority }
   // The worker did not decline the offer.
   const changed = { ...released, ...call, passedBy: job.passedBy };
   saveJob(c, released, changed);
-  planSoon(c);
+  schedulePlanning(c);
   return changed;
 }

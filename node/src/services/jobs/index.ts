@@ -6,9 +6,9 @@
  */
 import { service, z } from "../../framework/service.ts";
 import { onEvents } from "../events/handlers.ts";
-import { choices, choicesIn, strategy } from "../scheduler/strategy.ts";
-import { envKey } from "../sealedEnv.ts";
-import { address, speakerOf, spoken } from "../signed.ts";
+import { choices, readStrategyChoices, strategy } from "../scheduler/strategy.ts";
+import { serveEnvKey } from "../sealedEnv.ts";
+import { address, authenticateCall, signatureFields } from "../signed.ts";
 import { readAmounts } from "./amounts.ts";
 import { readCapacityUsage } from "./capacity.ts";
 import { createJob, describeJob, onJobBook } from "./createJob.ts";
@@ -16,28 +16,43 @@ import { applyEventOrRefuse, findJob, findOwnJob, requireWorker, updateJob } fro
 import { leaseMs } from "./lifecycle.ts";
 import { appendLog, piece, position, readLog } from "./log.ts";
 import { envRoute, serveJobEnv } from "./openEnv.ts";
-import { availableTo, lookAtAll, placeOpen, planned, whyNot } from "./placement.ts";
-import { planningTimer, planSoon } from "./planning.ts";
+import {
+  explainUnfit,
+  listAvailableJobs,
+  offerOpenJobs,
+  planOpenJobs,
+  runPlanningRound,
+} from "./placement.ts";
+import { planningTimer, schedulePlanning } from "./planning.ts";
 import { resultPaths } from "./resultNames.ts";
 import { withSchedules } from "./schedules.ts";
-import { cid, complete, order } from "./schema.ts";
+import { cid, order, withKindChecks } from "./schema.ts";
 import { jobTables } from "./tables.ts";
-import { noTotals, overview, overviewOf } from "./totals.ts";
-import { listed, newsOf, page, part, partOf, queueOf, viewOf, wanted } from "./views.ts";
-import { claim, heartbeat, heldBy, submit } from "./workerCalls.ts";
+import { noTotals, overview, toOverview } from "./totals.ts";
+import {
+  changesOnly,
+  historyQuery,
+  jobsQuery,
+  listJobs,
+  page,
+  paginate,
+  summarizeQueue,
+  toJobView,
+} from "./views.ts";
+import { claim, heartbeat, requireClaim, submit } from "./workerCalls.ts";
 
 const open = true;
 const fence = z.int().min(0);
 const quality = z.number().min(0).max(100);
 const signedBody = <Shape extends z.ZodRawShape>(shape: Shape) =>
-  z.strictObject({ ...spoken, ...shape });
+  z.strictObject({ ...signatureFields, ...shape });
 
 const base = service("jobs", jobTables);
 
 // Separate from ending overdue jobs, which must not wait for a plan, or be undone with one.
-const placeTimer = base.timer("place", z.null(), (c) => placeOpen(c));
+const placeTimer = base.timer("place", z.null(), (c) => offerOpenJobs(c));
 base.timer(planningTimer.timer, planningTimer.schema, (c) => {
-  if (lookAtAll(c, c.input)) c.at(c.now, placeTimer, null);
+  if (runPlanningRound(c, c.input)) c.at(c.now, placeTimer, null);
 });
 
 onEvents(base, "jobbook", (event, c) => onJobBook(c, event), { forgets: true });
@@ -46,19 +61,19 @@ export const jobs = withSchedules(base)
   .command(
     "POST /api/v1/jobs",
     // Not open, because it costs nothing, but takes room. Strangers pay on the chain.
-    { about: "posts a job without a reward", body: complete(order.extend(spoken)) },
+    { about: "posts a job without a reward", body: withKindChecks(order.extend(signatureFields)) },
     (c) => {
       const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
-      const job = createJob(c, speakerOf(c), fields);
-      return viewOf(c, job);
+      const job = createJob(c, authenticateCall(c), fields);
+      return toJobView(c, job);
     },
   )
   .query(
     "GET /api/v1/jobs",
-    { open, about: "jobs in the order of their creation", query: wanted },
-    (c) => listed(c, c.query),
+    { open, about: "jobs in the order of their creation", query: jobsQuery },
+    (c) => listJobs(c, c.query),
   )
-  .watch("GET /api/v1/jobs/live", ({ history }) => newsOf(history), {
+  .watch("GET /api/v1/jobs/live", ({ history }) => changesOnly(history), {
     open,
     about: "a stream of all jobs' events from now on",
   })
@@ -67,11 +82,11 @@ export const jobs = withSchedules(base)
     {
       open,
       about: "a worker's current, finished and failed jobs",
-      query: z.object({ status: wanted.shape.status, ...page }),
+      query: z.object({ status: jobsQuery.shape.status, ...page }),
     },
     function* (c) {
       const worker = c.params.address.toLowerCase();
-      const page = yield* listed(c, { ...c.query, worker });
+      const page = yield* listJobs(c, { ...c.query, worker });
       // A worker may be deleted while its jobs remain.
       if (page.length === 0) requireWorker(c, worker);
       return page;
@@ -83,15 +98,15 @@ export const jobs = withSchedules(base)
       open,
       about:
         "jobs offered to a worker, then others that it may claim; without a worker, all open jobs that are not postponed",
-      query: z.object({ worker: wanted.shape.worker, ...page }),
+      query: z.object({ worker: jobsQuery.shape.worker, ...page }),
     },
     function* (c) {
       const { worker: by, skip, limit } = c.query;
-      if (by === undefined) return yield* listed(c, { status: "open", isDue: true, skip, limit });
+      if (by === undefined) return yield* listJobs(c, { status: "open", isDue: true, skip, limit });
       const worker = requireWorker(c, by);
-      return availableTo(c, worker)
+      return listAvailableJobs(c, worker)
         .slice(skip, skip + limit)
-        .map((job) => viewOf(c, job));
+        .map((job) => toJobView(c, job));
     },
   )
   .query(
@@ -99,9 +114,9 @@ export const jobs = withSchedules(base)
     { open, about: "totals over all jobs", returns: overview },
     function* (c) {
       return {
-        ...overviewOf(c.totals.get() ?? noTotals),
+        ...toOverview(c.totals.get() ?? noTotals),
         ...readAmounts(c),
-        queue: yield* queueOf(c),
+        queue: yield* summarizeQueue(c),
         capacity: readCapacityUsage(c),
       };
     },
@@ -119,12 +134,12 @@ export const jobs = withSchedules(base)
         .partial()
         .default({}),
     },
-    (c) => planned(c, c.body),
+    (c) => planOpenJobs(c, c.body),
   )
   .query(
     "GET /api/v1/placement",
     { open, about: "the strategies that an operator chose; null for none", returns: choices },
-    (c) => choicesIn(c),
+    (c) => readStrategyChoices(c),
   )
   .command(
     "PUT /api/v1/placement",
@@ -134,11 +149,11 @@ export const jobs = withSchedules(base)
       returns: choices,
     },
     (c) => {
-      const before = choicesIn(c);
+      const before = readStrategyChoices(c);
       const { jobs = before.jobs, containers = before.containers } = c.body;
       c.strategies.set({ jobs, containers });
-      planSoon(c);
-      return choicesIn(c);
+      schedulePlanning(c);
+      return readStrategyChoices(c);
     },
   )
   .query(
@@ -146,13 +161,17 @@ export const jobs = withSchedules(base)
     { open, about: "one job; a bare number is its id on the chain" },
     (c) => {
       const id = c.params.id.replace(/^(?=\d+$)/, "c");
-      return viewOf(c, c.jobs.get(id) ?? c.refuse(404, "job.unknown"));
+      return toJobView(c, c.jobs.get(id) ?? c.refuse(404, "job.unknown"));
     },
   )
-  .query("GET /api/v1/jobs/:id/events", { open, about: "a job's history", query: part }, (c) => {
-    if (!c.jobs.has(c.params.id)) c.refuse(404, "job.unknown");
-    return partOf([...c.history.entries(`${c.params.id}/`)], c.query).map(([, row]) => row);
-  })
+  .query(
+    "GET /api/v1/jobs/:id/events",
+    { open, about: "a job's history", query: historyQuery },
+    (c) => {
+      if (!c.jobs.has(c.params.id)) c.refuse(404, "job.unknown");
+      return paginate([...c.history.entries(`${c.params.id}/`)], c.query).map(([, row]) => row);
+    },
+  )
   .query("GET /api/v1/jobs/:id/output", { open, about: "a job's output, as text" }, (c) => {
     const detail = "there is none: expected a job whose result was submitted with its output";
     return { output: c.outputs.get(c.params.id) ?? c.refuse(404, "output.none", { detail }) };
@@ -162,12 +181,12 @@ export const jobs = withSchedules(base)
     {
       open,
       about: "supplies the description of a job that was funded on the chain; open to anyone",
-      body: complete(order.extend(z.object(spoken).partial().shape)),
+      body: withKindChecks(order.extend(z.object(signatureFields).partial().shape)),
     },
     (c) => {
       const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
       const job = describeJob(c, c.sent.body, fields);
-      return viewOf(c, job);
+      return toJobView(c, job);
     },
   )
   .command(
@@ -178,11 +197,11 @@ export const jobs = withSchedules(base)
       body: signedBody({ worker: address }),
     },
     (c) => {
-      const job = findOwnJob(c, speakerOf(c));
+      const job = findOwnJob(c, authenticateCall(c));
       const worker = requireWorker(c, c.body.worker);
-      const why = whyNot(c, worker, job);
+      const why = explainUnfit(c, worker, job);
       if (why !== null) c.refuse(409, "job.unfit", { detail: `expected one that fits: ${why}` });
-      return viewOf(
+      return toJobView(
         c,
         applyEventOrRefuse(c, job, { kind: "offered", worker: worker.address }, job.creator),
       );
@@ -196,14 +215,14 @@ export const jobs = withSchedules(base)
       body: signedBody({}),
     },
     (c) => {
-      const job = claim(c, speakerOf(c));
-      return { fence: c.index, leaseMs, job: viewOf(c, job) };
+      const job = claim(c, authenticateCall(c));
+      return { fence: c.index, leaseMs, job: toJobView(c, job) };
     },
   )
   .raw(
     "GET /api/v1/jobs/env-key",
     { open, about: "the X25519 key for sealing `env`, signed by a member" },
-    (_request, at) => envKey(at, "jobs"),
+    (_request, at) => serveEnvKey(at, "jobs"),
   )
   .raw(
     envRoute,
@@ -221,7 +240,7 @@ export const jobs = withSchedules(base)
         progress: z.number().min(0).max(100).optional(),
       }),
     },
-    (c) => heartbeat(c, speakerOf(c), c.body),
+    (c) => heartbeat(c, authenticateCall(c), c.body),
   )
   .command(
     "POST /api/v1/jobs/:id/complete",
@@ -236,12 +255,12 @@ export const jobs = withSchedules(base)
         output: z.string().max(65_536).optional(),
       }),
     },
-    (c) => viewOf(c, submit(c, speakerOf(c), c.body)),
+    (c) => toJobView(c, submit(c, authenticateCall(c), c.body)),
   )
   .command(
     "POST /api/v1/jobs/:id/log",
     { open, about: "adds to the output of a running job", body: signedBody({ fence, ...piece }) },
-    (c) => ({ length: appendLog(c, heldBy(c, speakerOf(c), c.body.fence), c.body) }),
+    (c) => ({ length: appendLog(c, requireClaim(c, authenticateCall(c), c.body.fence), c.body) }),
   )
   .query(
     "GET /api/v1/jobs/:id/log",
@@ -256,10 +275,10 @@ export const jobs = withSchedules(base)
       body: signedBody({ fence, error: z.string().max(4_096) }),
     },
     (c) => {
-      const by = speakerOf(c);
+      const by = authenticateCall(c);
       const event = { kind: "failed", error: c.body.error } as const;
-      const job = applyEventOrRefuse(c, heldBy(c, by, c.body.fence), event, by);
-      return viewOf(c, job);
+      const job = applyEventOrRefuse(c, requireClaim(c, by, c.body.fence), event, by);
+      return toJobView(c, job);
     },
   )
   .command(
@@ -270,9 +289,14 @@ export const jobs = withSchedules(base)
       body: signedBody({ fence }),
     },
     (c) => {
-      const by = speakerOf(c);
-      const job = applyEventOrRefuse(c, heldBy(c, by, c.body.fence), { kind: "released" }, by);
-      return viewOf(c, job);
+      const by = authenticateCall(c);
+      const job = applyEventOrRefuse(
+        c,
+        requireClaim(c, by, c.body.fence),
+        { kind: "released" },
+        by,
+      );
+      return toJobView(c, job);
     },
   )
   .command(
@@ -283,9 +307,9 @@ export const jobs = withSchedules(base)
       body: signedBody({ quality }),
     },
     (c) => {
-      const job = findOwnJob(c, speakerOf(c));
+      const job = findOwnJob(c, authenticateCall(c));
       const event = { kind: "confirmed", quality: c.body.quality } as const;
-      return viewOf(c, applyEventOrRefuse(c, job, event, job.creator));
+      return toJobView(c, applyEventOrRefuse(c, job, event, job.creator));
     },
   )
   .command(
@@ -296,10 +320,10 @@ export const jobs = withSchedules(base)
       body: signedBody({ quality: quality.optional(), reason: z.string().max(4_096).optional() }),
     },
     (c) => {
-      const job = findOwnJob(c, speakerOf(c));
+      const job = findOwnJob(c, authenticateCall(c));
       const { quality = null, reason = null } = c.body;
       const event = { kind: "disputed", quality, reason } as const;
-      return viewOf(c, applyEventOrRefuse(c, job, event, job.creator));
+      return toJobView(c, applyEventOrRefuse(c, job, event, job.creator));
     },
   )
   .command(
@@ -316,16 +340,16 @@ export const jobs = withSchedules(base)
         c.body.outcome === "confirmed"
           ? ({ kind: "upheld", quality: c.body.quality } as const)
           : ({ kind: "rejected", error: c.body.reason } as const);
-      return viewOf(c, applyEventOrRefuse(c, findJob(c), event, null));
+      return toJobView(c, applyEventOrRefuse(c, findJob(c), event, null));
     },
   )
   .command(
     "POST /api/v1/jobs/:id/cancel",
     { open, about: "cancels the job, unless a result was submitted", body: signedBody({}) },
     (c) => {
-      const job = findOwnJob(c, speakerOf(c));
+      const job = findOwnJob(c, authenticateCall(c));
       const cancelled = applyEventOrRefuse(c, job, { kind: "cancelled" }, job.creator);
-      return viewOf(c, cancelled);
+      return toJobView(c, cancelled);
     },
   )
   .command(
@@ -333,7 +357,7 @@ export const jobs = withSchedules(base)
     { open, about: "applies the job's expired deadlines; open to anyone" },
     (c) => {
       const job = findJob(c);
-      return viewOf(c, job);
+      return toJobView(c, job);
     },
   )
   .command(
@@ -347,7 +371,7 @@ export const jobs = withSchedules(base)
       }),
     },
     (c) => {
-      const job = findOwnJob(c, speakerOf(c));
-      return viewOf(c, updateJob(c, job, c.body));
+      const job = findOwnJob(c, authenticateCall(c));
+      return toJobView(c, updateJob(c, job, c.body));
     },
   );

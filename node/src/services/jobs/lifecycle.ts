@@ -6,11 +6,11 @@
  * left: a job ends once.
  */
 import {
-  agreeing,
-  digestOf,
-  drawn,
-  isHopeless,
-  namesDigestOf,
+  digestNames,
+  digestResult,
+  drawPayee,
+  findAgreeingResults,
+  hasTooMuchDissent,
   type Submission,
 } from "./replication.ts";
 import type { Job, Status } from "./schema.ts";
@@ -67,8 +67,8 @@ export const disputeSeconds = 43_200;
 type Transition = Status | ((job: Job) => Status);
 const retryOrFail = ({ failures }: Job): Status => (failures < attemptsMax ? "open" : "failed");
 function statusAfterResult(job: Job): Status {
-  if (agreeing(job) !== null) return "submitted";
-  return isHopeless(job) ? "failed" : "open";
+  if (findAgreeingResults(job) !== null) return "submitted";
+  return hasTooMuchDissent(job) ? "failed" : "open";
 }
 const reverted = { reverted: "cancelled" } as const;
 
@@ -250,14 +250,20 @@ function changesForResult(
   const { worker, replication } = job;
   if (worker === null) throw new Error(`${job.id} was completed by nobody`);
   const { result, exitCode, isVerified } = event;
-  const answer = { worker, digest: digestOf(event), isVerified, ...namesDigestOf(event) };
+  const answer = { worker, digest: digestResult(event), isVerified, ...digestNames(event) };
   const answers = [...job.answers, answer];
-  const same = agreeing({ answers, replication });
+  const same = findAgreeingResults({ answers, replication });
   // The result stays secret until then: no worker can copy it, and the creator cannot get it without paying.
   if (same !== null) {
-    return { answers, worker: drawn(same, nowMs), result: [...result], exitCode, progress: 100 };
+    return {
+      answers,
+      worker: drawPayee(same, nowMs),
+      result: [...result],
+      exitCode,
+      progress: 100,
+    };
   }
-  if (!isHopeless({ answers, replication })) return { answers };
+  if (!hasTooMuchDissent({ answers, replication })) return { answers };
   const lastError = `of ${answers.length} workers no ${replication} came to the same result`;
   return { answers, lastError };
 }

@@ -7,8 +7,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { fillRouteParams } from "../../framework/route.ts";
 import { type At, type Served, z } from "../../framework/service.ts";
 import { parseInput } from "../../framework/validation.ts";
-import { openEnv, privateKeyAt, sealEnv } from "../sealedEnv.ts";
-import { requireSignature, spoken } from "../signed.ts";
+import { deriveEnvKey, openEnv, sealEnv } from "../sealedEnv.ts";
+import { requireSignature, signatureFields } from "../signed.ts";
 import { isHeld } from "./lifecycle.ts";
 import type { Job } from "./schema.ts";
 import type { jobTables } from "./tables.ts";
@@ -17,7 +17,7 @@ type MemberContext = At<typeof jobTables>;
 
 export const envRoute = "POST /api/v1/jobs/:id/env";
 const request = z.strictObject({
-  ...spoken,
+  ...signatureFields,
   fence: z.int().min(0),
   /** A key that the worker makes for this request, so that nobody on the way can read the response. */
   publicKey: z.string().regex(/^[0-9a-f]{64}$/, "expected 32 bytes, in hex"),
@@ -47,7 +47,7 @@ export async function serveJobEnv(
   const sealed = at.read(({ descriptions }) => descriptions.get(job.id)?.env) ?? null;
   if (sealed === null) return refuse(404, "env.none", { detail: "the job has no variables" });
   const owner = { ...at.chain, service: "jobs", owner: job.creator } as const;
-  const env = await openEnv(sealed, await privateKeyAt(at), owner).catch(() => {
+  const env = await openEnv(sealed, await deriveEnvKey(at), owner).catch(() => {
     const detail = `expected variables that ${job.creator} sealed to this cluster's key`;
     return refuse(422, "env.foreign", { detail });
   });

@@ -1,4 +1,4 @@
-/** Schedules the next look at all jobs: soon after any change, in whatever service, that affects who does what. */
+/** Schedules the next planning round for all jobs: soon after any change, in whatever service, that affects who does what. */
 import { type Timer, type TimerContext, value, z } from "../../framework/service.ts";
 
 export const planningTimer: Timer<number> = { service: "jobs", timer: "look", schema: z.number() };
@@ -7,17 +7,17 @@ export const nextPlanning = value(z.number(), {
   guarded: true,
 });
 
-/** Shortest interval between looks. */
-const everyMs = 1_000;
+/** Shortest interval between planning rounds. */
+const intervalMsMin = 1_000;
 
-type Looking = Pick<
+type PlanningContext = Pick<
   TimerContext<{ nextLook: typeof nextPlanning }, unknown>,
   "nextLook" | "now" | "at"
 >;
 
-export function planSoon(c: Looking, ms = everyMs): void {
+export function schedulePlanning(c: PlanningContext, ms = intervalMsMin): void {
   const next = c.nextLook.get();
-  const dueMs = c.now + Math.max(ms, everyMs);
+  const dueMs = c.now + Math.max(ms, intervalMsMin);
   if (next !== undefined && next <= dueMs) return;
   c.nextLook.set(dueMs);
   c.at(dueMs, planningTimer, dueMs);

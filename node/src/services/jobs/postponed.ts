@@ -11,7 +11,7 @@ import { isFinal } from "./lifecycle.ts";
 import { type Description, inputsMax, type Job, type Order, type Postponement } from "./schema.ts";
 import { applyEvent, type JobTables, padDigits, toBucket, writeWithHistory } from "./tables.ts";
 import { startByMs } from "./tiers.ts";
-import { namesOf, postponementOf } from "./views.ts";
+import { findPostponement, findResultNames } from "./views.ts";
 
 /** The end of a job writes one row for each follower, and 100 jobs may end in one log entry. */
 const followersMax = 100;
@@ -21,29 +21,29 @@ const followersMax = 100;
  *
  * @returns the job, which the caller has to write
  */
-export function takeOrder(c: JobTables & Pick<JobCall, "refuse">, job: Job, order: Order): Job {
+export function applyOrder(c: JobTables & Pick<JobCall, "refuse">, job: Job, order: Order): Job {
   const { after = [], afterState = "confirmed", notBefore = null, ...description } = order;
-  if (after.length === 0 && notBefore === null) return described(c, job, description);
+  if (after.length === 0 && notBefore === null) return applyDescription(c, job, description);
   if (notBefore !== null && notBefore >= job.deadline) {
     const detail = `expected notBefore to be before the deadline, ${job.deadline}, got ${notBefore}`;
     c.refuse(400, "job.tooLate", { detail });
   }
   // Another job may have had this id before a reorganisation.
-  unlist(c, job);
+  removeFromIndex(c, job);
   const row = {
     funding: job.chain?.funding ?? null,
     description,
-    after: [...new Set(after)].map((id) => predecessor(c, job, id)),
+    after: [...new Set(after)].map((id) => requirePredecessor(c, job, id)),
     afterState,
     notBefore,
     namedInputs: [],
   };
   c.postponed.set(job.id, row);
-  for (const place of [...placesOf(job, row), `review/${job.id}`]) c.lookup.set(place, job.id);
+  for (const key of [...indexKeys(job, row), `review/${job.id}`]) c.lookup.set(key, job.id);
   return { ...job, priority: description.priority };
 }
 
-function predecessor(c: JobTables & Pick<JobCall, "refuse">, job: Job, id: string) {
+function requirePredecessor(c: JobTables & Pick<JobCall, "refuse">, job: Job, id: string) {
   const before = c.jobs.get(id);
   // Only earlier jobs, so that none waits for itself.
   if (before === undefined || before.creator !== job.creator || before.number >= job.number) {
@@ -57,7 +57,7 @@ function predecessor(c: JobTables & Pick<JobCall, "refuse">, job: Job, id: strin
   return { id, funding: before.chain?.funding ?? null };
 }
 
-function described(c: JobTables, job: Job, description: Description): Job {
+function applyDescription(c: JobTables, job: Job, description: Description): Job {
   const { kind, requirements, priority, minReputation, provider, replication, tier } = description;
   c.descriptions.set(job.id, description);
   return {
@@ -76,39 +76,43 @@ function described(c: JobTables, job: Job, description: Description): Job {
 }
 
 /** Starts a postponed job if its turn has come, or cancels it if it never will. */
-export function review(c: JobTables, job: Job): void {
-  const row = postponementOf(c, job);
+export function reviewPostponedJob(c: JobTables, job: Job): void {
+  const row = findPostponement(c, job);
   if (row === null || row.description === null || job.status !== "open") {
-    unlist(c, job);
+    removeFromIndex(c, job);
     return;
   }
-  const obstacle = obstacleTo(c, row, row.description);
+  const obstacle = findObstacle(c, row, row.description);
   if (obstacle !== null) {
     applyEvent(c, { ...job, lastError: obstacle }, { kind: "cancelled" }, null);
-    unlist(c, job);
+    removeFromIndex(c, job);
     return;
   }
   c.lookup.delete(`review/${job.id}`);
   if (row.notBefore !== null) {
     if (c.now < row.notBefore * 1_000) return;
-    c.lookup.delete(timePlaceOf(job, row.notBefore));
+    c.lookup.delete(notBeforeKey(job, row.notBefore));
   }
   const before = row.after.flatMap(({ id }) => c.jobs.get(id) ?? []);
   if (!before.every(({ status }) => status === "confirmed" || status === row.afterState)) return;
-  unlist(c, job);
+  removeFromIndex(c, job);
   const namedInputs = before.flatMap((each) => {
-    const names = namesOf(c, each);
+    const names = findResultNames(c, each);
     return each.result.map((cid, at) => ({ path: `${each.id}/${names?.[at] ?? cid}`, cid }));
   });
   c.postponed.set(job.id, { ...row, description: null, namedInputs });
   const description = withResults(row.description, before);
   // The creator may have changed the priority meanwhile.
-  const started = described(c, job, { ...description, priority: job.priority });
+  const started = applyDescription(c, job, { ...description, priority: job.priority });
   writeWithHistory(c, job, started, { event: "ready", by: null });
 }
 
 /** @returns why the job can never begin; null if it may */
-function obstacleTo(c: JobTables, { after }: Postponement, { inputs }: Description): string | null {
+function findObstacle(
+  c: JobTables,
+  { after }: Postponement,
+  { inputs }: Description,
+): string | null {
   let fileCount = inputs.length;
   for (const { id, funding } of after) {
     const before = c.jobs.get(id);
@@ -132,21 +136,21 @@ function withResults(description: Description, before: readonly Job[]): Descript
   return { ...description, inputs, command: takesInputs ? inputs : command };
 }
 
-function unlist(c: JobTables, job: Job): void {
+function removeFromIndex(c: JobTables, job: Job): void {
   const row = c.postponed.get(job.id);
-  for (const place of row === undefined ? [] : placesOf(job, row)) c.lookup.delete(place);
+  for (const key of row === undefined ? [] : indexKeys(job, row)) c.lookup.delete(key);
   c.lookup.delete(`review/${job.id}`);
 }
 
 /** The keys in `lookup` under which a job is found while it waits. */
-function placesOf(job: Job, { after, notBefore }: Postponement): readonly string[] {
+function indexKeys(job: Job, { after, notBefore }: Postponement): readonly string[] {
   return [
     `postponed/${toBucket(job.number)}/${job.id}`,
     ...after.map(({ id }) => `followers/${id}/${job.id}`),
-    ...(notBefore === null ? [] : [timePlaceOf(job, notBefore)]),
+    ...(notBefore === null ? [] : [notBeforeKey(job, notBefore)]),
   ];
 }
 
-function timePlaceOf({ id }: Job, notBefore: number): string {
+function notBeforeKey({ id }: Job, notBefore: number): string {
   return `notBefore/${padDigits(notBefore * 1_000, 15)}/${id}`;
 }

@@ -7,7 +7,7 @@
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { sortedJson } from "../typedCall.ts";
-import type { Answer, Job } from "./schema.ts";
+import type { Job, SubmittedResult } from "./schema.ts";
 
 export type Submission = {
   readonly result: readonly string[];
@@ -20,33 +20,37 @@ export type Submission = {
 const dissentMax = 2;
 
 /** The digest that has to agree: of the files, or without files of the output. */
-export function digestOf({ result, exitCode, output = "" }: Submission): string {
-  const answer = { result, exitCode, ...(result.length === 0 && { output }) };
-  return Hash.keccak256(Hex.fromString(sortedJson(answer)));
+export function digestResult({ result, exitCode, output = "" }: Submission): string {
+  const outcome = { result, exitCode, ...(result.length === 0 && { output }) };
+  return Hash.keccak256(Hex.fromString(sortedJson(outcome)));
 }
 
-export function namesDigestOf({ names }: Submission): Pick<Answer, "namesDigest"> {
+export function digestNames({ names }: Submission): Pick<SubmittedResult, "namesDigest"> {
   if (names === undefined) return {};
   return { namesDigest: Hash.keccak256(Hex.fromString(sortedJson(names))) };
 }
 
 /** Whether the names of the last result's files are as certain as the files. */
-export function agreeOnNames(job: JobAnswers): boolean {
+export function agreeOnNames(job: JobResults): boolean {
   const last = job.answers.at(-1);
-  const same = agreeing(job)?.filter(({ namesDigest }) => namesDigest === last?.namesDigest) ?? [];
+  const same =
+    findAgreeingResults(job)?.filter(({ namesDigest }) => namesDigest === last?.namesDigest) ?? [];
   return last?.isVerified === true || same.length >= job.replication;
 }
 
-type JobAnswers = Pick<Job, "answers" | "replication">;
+type JobResults = Pick<Job, "answers" | "replication">;
 
 /** The workers that agree with the last result, if they are enough. A verified worker is enough by itself. */
-export function agreeing({ answers, replication }: JobAnswers): readonly Answer[] | null {
+export function findAgreeingResults({
+  answers,
+  replication,
+}: JobResults): readonly SubmittedResult[] | null {
   const last = answers.at(-1);
   const same = answers.filter(({ digest }) => digest === last?.digest);
   return last?.isVerified || same.length >= replication ? same : null;
 }
 
-export function isHopeless({ answers, replication }: JobAnswers): boolean {
+export function hasTooMuchDissent({ answers, replication }: JobResults): boolean {
   return answers.length >= replication + dissentMax;
 }
 
@@ -54,7 +58,7 @@ export function isHopeless({ answers, replication }: JobAnswers): boolean {
  * The contract pays only one worker, so it is drawn by lot: being second is worth as much as being first. The lot is
  * the time at which the last result arrived. If it were known earlier, somebody could choose a time or a key that wins.
  */
-export function drawn(answers: readonly Answer[], nowMs: number): string | null {
+export function drawPayee(answers: readonly SubmittedResult[], nowMs: number): string | null {
   const lot = BigInt(Hash.keccak256(Hex.fromString(String(nowMs))));
   return answers[Number(lot % BigInt(answers.length))]?.worker ?? null;
 }

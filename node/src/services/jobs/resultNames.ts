@@ -10,7 +10,7 @@ export function isPlainPath(path: string): boolean {
 }
 
 /** Whether all can be written into one folder: no path is there twice, or is also a folder of another. */
-function areApart(paths: readonly string[]): boolean {
+function areDisjoint(paths: readonly string[]): boolean {
   const sorted = paths.map((path) => `${path}/`).sort();
   return sorted.every((path, at) => sorted[at + 1]?.startsWith(path) !== true);
 }
@@ -23,4 +23,4 @@ export const resultPaths = z
       .refine(isPlainPath, "expected a relative path, such as frames/1.png"),
   )
   .max(256, { abort: true })
-  .refine(areApart, "expected each path once, and none that is the folder of another");
+  .refine(areDisjoint, "expected each path once, and none that is the folder of another");

@@ -1,22 +1,22 @@
 /**
- * Schedules, which post a job without a reward again and again. The cluster has no money to spend: runs with a reward
- * are funded ahead by their creator, each with its own `notBefore`.
+ * Schedules, which post a job without a reward repeatedly. The cluster has no money to spend: runs with a reward are
+ * funded in advance by their creator, each with its own `notBefore`.
  */
 import { type Service, type Timer, z } from "../../framework/service.ts";
-import { speakerOf, spoken } from "../signed.ts";
+import { authenticateCall, signatureFields } from "../signed.ts";
 import { calendarExpected, isTimeZone, nextDueTime, parseCalendar } from "./calendar.ts";
 import { createJob } from "./createJob.ts";
 import { type JobCall, requireChainTime } from "./findJob.ts";
 import { isHeld } from "./lifecycle.ts";
-import { complete, type Schedule, scheduledJob } from "./schema.ts";
+import { type Schedule, scheduledJob, withKindChecks } from "./schema.ts";
 import { applyOverdueEvents, currentMoment, type JobTables, type jobTables } from "./tables.ts";
 
 const open = true;
 const schedulesMax = 100;
 export const scheduleName = /^[a-z0-9][a-z0-9-]{0,62}$/;
 
-const wanted = z.strictObject({
-  ...spoken,
+const scheduleBody = z.strictObject({
+  ...signatureFields,
   when: z
     .string()
     .max(200, { abort: true })
@@ -33,7 +33,7 @@ const wanted = z.strictObject({
     .max(2_592_000)
     .default(86_400)
     .describe("from the start of each run to its deadline"),
-  job: complete(scheduledJob),
+  job: withKindChecks(scheduledJob),
 });
 
 export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
@@ -41,9 +41,13 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
     const schedule = c.schedules.get(c.input);
     if (schedule === undefined) return;
     // Times that passed while there was no leader get this one run together.
-    c.schedules.set(c.input, armed(c, timer, c.input, run(c, schedule)));
+    c.schedules.set(c.input, armSchedule(c, timer, c.input, runSchedule(c, schedule)));
   });
-  const found = (c: Pick<JobCall, "refuse">, name: string, schedule: Schedule | undefined) => {
+  const requireSchedule = (
+    c: Pick<JobCall, "refuse">,
+    name: string,
+    schedule: Schedule | undefined,
+  ) => {
     const detail = "expected a schedule that GET /api/v1/schedules lists";
     return schedule ?? c.refuse(404, "schedule.unknown", { name, detail });
   };
@@ -53,12 +57,12 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
       // Not open, like a job without a reward.
       {
         about: "posts a job without a reward again and again; replaces the schedule",
-        body: wanted,
+        body: scheduleBody,
       },
       (c) => {
         const { name } = c.params;
         const { when, timeZone, withinSeconds, job } = c.body;
-        const creator = speakerOf(c);
+        const creator = authenticateCall(c);
         requireChainTime(c);
         if (!scheduleName.test(name)) {
           const detail = "name: expected up to 63 lower-case letters, digits and hyphens";
@@ -71,15 +75,15 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
         }
         if (before?.timer) c.cancel(before.timer);
         const { lastJob = null, runs = 0, skipped = 0 } = before ?? {};
-        const given = { creator, when, timeZone, withinSeconds, job, lastJob, runs, skipped };
-        const schedule = armed(c, timer, name, given);
+        const fields = { creator, when, timeZone, withinSeconds, job, lastJob, runs, skipped };
+        const schedule = armSchedule(c, timer, name, fields);
         if (schedule.nextMs === null) {
           c.refuse(400, "request.invalid", {
             detail: `when: expected a day that exists, got ${when}`,
           });
         }
         c.schedules.set(name, schedule);
-        return shown(name, schedule);
+        return toScheduleView(name, schedule);
       },
     )
     .query(
@@ -88,7 +92,7 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
       function* (c) {
         const all = [];
         for (const [name, schedule] of c.schedules.entries()) {
-          const { job: _job, ...brief } = shown(name, schedule);
+          const { job: _job, ...brief } = toScheduleView(name, schedule);
           all.push(brief);
           yield;
         }
@@ -96,14 +100,17 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
       },
     )
     .query("GET /api/v1/schedules/:name", { open, about: "one schedule" }, (c) =>
-      shown(c.params.name, found(c, c.params.name, c.schedules.get(c.params.name))),
+      toScheduleView(
+        c.params.name,
+        requireSchedule(c, c.params.name, c.schedules.get(c.params.name)),
+      ),
     )
     .command(
       "DELETE /api/v1/schedules/:name",
       { about: "ends a schedule; the jobs that it has posted stay" },
       (c) => {
         const { name } = c.params;
-        const schedule = found(c, name, c.schedules.get(name));
+        const schedule = requireSchedule(c, name, c.schedules.get(name));
         if (schedule.timer !== null) c.cancel(schedule.timer);
         c.schedules.delete(name);
       },
@@ -112,21 +119,26 @@ export function withSchedules<Calls>(base: Service<typeof jobTables, Calls>) {
 
 type Unarmed = Omit<Schedule, "nextMs" | "timer">;
 
-function armed(c: JobTables, timer: Timer<string>, name: string, schedule: Unarmed): Schedule {
+function armSchedule(
+  c: JobTables,
+  timer: Timer<string>,
+  name: string,
+  schedule: Unarmed,
+): Schedule {
   const calendar = parseCalendar(schedule.when);
   const nextMs = calendar === null ? null : nextDueTime(calendar, schedule.timeZone, c.now);
   return { ...schedule, nextMs, timer: nextMs === null ? null : c.at(nextMs, timer, name) };
 }
 
 /** Posts the job, unless the last one still has no result. */
-function run(c: JobTables, schedule: Schedule): Schedule {
+function runSchedule(c: JobTables, schedule: Schedule): Schedule {
   const { creator, job, withinSeconds, lastJob } = schedule;
   const known = lastJob === null ? undefined : c.jobs.get(lastJob);
   const last = known && applyOverdueEvents(c, known);
   if (last !== undefined && (last.status === "open" || isHeld(last))) {
     return { ...schedule, skipped: schedule.skipped + 1 };
   }
-  // The chain's clock stands still while the chain is away.
+  // The chain's clock stands still while the chain is unreachable.
   const now = Math.max(currentMoment(c)?.chainNow ?? 0, Math.floor(c.now / 1_000));
   const refuse = (_status: number, code: string): never => {
     throw new Error(`the job of a schedule was refused: ${code}`);
@@ -135,6 +147,6 @@ function run(c: JobTables, schedule: Schedule): Schedule {
   return { ...schedule, lastJob: id, runs: schedule.runs + 1 };
 }
 
-function shown(name: string, { timer: _timer, ...schedule }: Schedule) {
+function toScheduleView(name: string, { timer: _timer, ...schedule }: Schedule) {
   return { name, ...schedule };
 }

@@ -1,6 +1,6 @@
 /** The schemas of a job: as its creator specifies it, and as the cluster stores it. */
 import { table, z } from "../../framework/service.ts";
-import { sealedBy } from "../sealedEnv.ts";
+import { sealedSchema } from "../sealedEnv.ts";
 import { address } from "../signed.ts";
 import { tier } from "./tiers.ts";
 
@@ -35,7 +35,7 @@ export const description = z.strictObject({
   module: cid.optional(),
   command: z.array(text).max(256).default([]),
   /** Sealed, so that only the worker with the job can read them; null if there are none. */
-  env: sealedBy("job post --env").nullable().default(null),
+  env: sealedSchema("job post --env").nullable().default(null),
   inputs: z.array(cid).max(inputsMax).default([]),
   requirements,
   minReputation: z.int().min(0).max(1000).default(0),
@@ -108,10 +108,10 @@ export type Schedule = z.output<typeof schedule>;
 type Checked = Pick<Description, "kind" | "image" | "module" | "provider" | "replication">;
 
 /** Adds the checks that depend on the kind of job. */
-export function complete<Body extends z.ZodType<Checked>>(body: Body): Body {
+export function withKindChecks<Body extends z.ZodType<Checked>>(body: Body): Body {
   return body
     .refine(
-      (given) => given[given.kind === "docker" ? "image" : "module"],
+      (fields) => fields[fields.kind === "docker" ? "image" : "module"],
       "expected an image for docker, and a module for wasm",
     )
     .refine(
@@ -142,7 +142,7 @@ export const status = z.enum([
 ]);
 export type Status = z.output<typeof status>;
 
-export const answer = z.object({
+export const submittedResult = z.object({
   worker: address,
   /** The digest of everything that has to agree. */
   digest: z.string(),
@@ -151,7 +151,7 @@ export const answer = z.object({
   /** The digest of its files' names. Workers of earlier releases send none, so they need not agree. */
   namesDigest: z.string().optional(),
 });
-export type Answer = z.output<typeof answer>;
+export type SubmittedResult = z.output<typeof submittedResult>;
 
 /** The part of a job that changes. */
 export const job = z.object({
@@ -174,7 +174,7 @@ export const job = z.object({
   attempt: z.int(),
   /** The fence of the valid claim; null if nobody has it. */
   fence: z.int().nullable(),
-  /** When the offer or claim ends without a sign of life. */
+  /** When the offer or claim ends without a heartbeat. */
   leaseEndsMs: z.number().nullable(),
   /** The term of the leader that counts the lease. */
   leaseTerm: z.int().nullable(),
@@ -197,7 +197,7 @@ export const job = z.object({
   /** Workers that ignored an offer or returned the job since the last claim. They may claim it, but others get offers first. */
   passedBy: z.array(address),
   /** The results submitted so far, by different workers. */
-  answers: z.array(answer),
+  answers: z.array(submittedResult),
   replication: z.int(),
   /** Set once enough workers agree, like the exit code. */
   result: z.array(cid),
@@ -236,7 +236,7 @@ export const job = z.object({
 export type Job = z.output<typeof job>;
 
 /** One row of a job's history. */
-export const happening = z.object({
+export const historyEntry = z.object({
   from: status.nullable(),
   to: status,
   event: z.string(),
@@ -249,7 +249,7 @@ export const happening = z.object({
   reason: z.string().optional(),
   atMs: z.number(),
 });
-export type Happening = z.output<typeof happening>;
+export type HistoryEntry = z.output<typeof historyEntry>;
 
 /** The outcome that the contract relies on. It is written once, and never changed. */
 export const settlement = z.union([
@@ -259,11 +259,11 @@ export const settlement = z.union([
 ]);
 
 /** Guarded, because others rely on it: only commands write it. */
-export const kept = (name: string) => ({ key: `dstack-cluster/jobs/${name}`, guarded: true });
+export const guardedKey = (name: string) => ({ key: `dstack-cluster/jobs/${name}`, guarded: true });
 
-export const jobs = table(job, kept("jobs"));
-export const descriptions = table(description, kept("descriptions"));
+export const jobs = table(job, guardedKey("jobs"));
+export const descriptions = table(description, guardedKey("descriptions"));
 /** The ids of jobs, by the keys under which they are looked up. */
-export const lookup = table(z.string(), kept("lookup"));
+export const lookup = table(z.string(), guardedKey("lookup"));
 /** Keyed by contract, the job's id there, and its funding hash. @see JobBook.settlementKey */
-export const settlements = table(settlement, { ...kept("settlements"), provable: true });
+export const settlements = table(settlement, { ...guardedKey("settlements"), provable: true });

@@ -6,7 +6,7 @@ import { type TimerContext, table, value, z } from "../../framework/service.ts";
 import { clusterEventTables, recordClusterEvent } from "../events/clusterEvents.ts";
 import { onChain } from "../events/handlers.ts";
 import { parameterChanges } from "../governance/tables.ts";
-import { type Judgement, judge } from "../market/reputation.ts";
+import { type Judgement, updateReputation } from "../market/reputation.ts";
 import { reputation, workers } from "../market/workers.ts";
 import { strategies } from "../scheduler/strategy.ts";
 import { nonces } from "../signed.ts";
@@ -23,20 +23,20 @@ import {
   newLease,
   nextJobState,
 } from "./lifecycle.ts";
-import { nextPlanning, planSoon } from "./planning.ts";
+import { nextPlanning, schedulePlanning } from "./planning.ts";
 import {
   descriptions,
-  type Happening,
-  happening,
+  guardedKey,
+  type HistoryEntry,
+  historyEntry,
   type Job,
   jobs,
-  kept,
   lookup,
   postponement,
   schedule,
   settlements,
 } from "./schema.ts";
-import { counted, noTotals, totals } from "./totals.ts";
+import { addToTotals, noTotals, totals } from "./totals.ts";
 
 export const jobTables = {
   jobs,
@@ -50,22 +50,22 @@ export const jobTables = {
   ...clusterEventTables,
   parameterChanges,
   /** The results' text output, by job. */
-  outputs: table(z.string(), kept("outputs")),
+  outputs: table(z.string(), guardedKey("outputs")),
   /** The paths of the results' files, by job. They count only for the attempt with this fence. */
-  resultNames: table(z.object({ fence: z.int(), names: z.array(z.string()) }), kept("names")),
+  resultNames: table(z.object({ fence: z.int(), names: z.array(z.string()) }), guardedKey("names")),
   /** The output of the last attempt that sent any, by job. @see log.ts */
   logs: table(
     z.object({ fence: z.int().nullable(), attempt: z.int(), length: z.int(), sinceMs: z.number() }),
-    kept("logs"),
+    guardedKey("logs"),
   ),
-  logPages: table(z.string(), kept("log-pages")),
+  logPages: table(z.string(), guardedKey("log-pages")),
   /** Keyed by job. @see postponed.ts */
-  postponed: table(postponement, kept("postponed")),
+  postponed: table(postponement, guardedKey("postponed")),
   /** Keyed by name. */
-  schedules: table(schedule, kept("schedules")),
+  schedules: table(schedule, guardedKey("schedules")),
   /** Keyed by job and number, `j7/000001`. */
-  history: table(happening, kept("history")),
-  totals: value(totals, kept("totals")),
+  history: table(historyEntry, guardedKey("history")),
+  totals: value(totals, guardedKey("totals")),
   ...amounts,
   capacity,
   nextLook: nextPlanning,
@@ -94,7 +94,7 @@ export function applyEvent(c: JobTables, job: Job, event: Event, by: string | nu
   if (by !== null && (by === job.worker || event.kind === "claimed")) recordUsage(c, by);
   for (const [address, judgement] of listJudgements(job, changed, event)) {
     const worker = c.workers.get(address);
-    if (worker !== undefined) judge(c, worker, judgement);
+    if (worker !== undefined) updateReputation(c, worker, judgement);
   }
   if (event.kind === "lost" && job.status === "assigned") recordIgnoredOffer(c, job);
   if (event.kind === "claimed" && job.status === "assigned") recordClaimLatency(c, job);
@@ -133,9 +133,9 @@ export function writeWithHistory(
   c: JobTables,
   before: Job | null,
   job: Job,
-  { event, by, reason }: Pick<Happening, "event" | "by" | "reason">,
+  { event, by, reason }: Pick<HistoryEntry, "event" | "by" | "reason">,
 ): Job {
-  const row: Happening = {
+  const row: HistoryEntry = {
     from: before?.status ?? null,
     to: job.status,
     event,
@@ -149,16 +149,16 @@ export function writeWithHistory(
   };
   const written = { ...job, events: job.events + 1 };
   c.history.set(`${job.id}/${padDigits(written.events, 6)}`, row);
-  c.totals.set(counted(c.totals.get() ?? noTotals, row, written));
+  c.totals.set(addToTotals(c.totals.get() ?? noTotals, row, written));
   updateAmounts(c, row, written);
   emitClusterEvent(c, row, written);
   saveJob(c, before, written);
   if (before !== null) scheduleFollowUps(c, before, written);
-  planSoon(c);
+  schedulePlanning(c);
   return written;
 }
 
-function emitClusterEvent(c: JobTables, { from, to, event }: Happening, job: Job): void {
+function emitClusterEvent(c: JobTables, { from, to, event }: HistoryEntry, job: Job): void {
   const { id, creator, worker, reward, result } = job;
   if (event === "created" || event === "funded") {
     recordClusterEvent(c, "JobCreated", { id, creator, reward });

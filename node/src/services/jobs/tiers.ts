@@ -1,7 +1,7 @@
 /** A job's tier promises its creator how soon a worker begins. */
 import { z } from "../../framework/service.ts";
 
-const beginsWithinMs = {
+const startWithinMs = {
   fast: 60_000,
   standard: 600_000,
   batch: 86_400_000,
@@ -12,5 +12,5 @@ export type Tier = z.output<typeof tier>;
 
 /** Among jobs of one priority, the plan starts with the one that is due first. */
 export function startByMs(tier: Tier, nowMs: number): number {
-  return nowMs + beginsWithinMs[tier];
+  return nowMs + startWithinMs[tier];
 }

@@ -1,7 +1,7 @@
 /** Totals over all jobs, updated with each row of their history. */
 import { z } from "../../framework/service.ts";
 import { isFinal } from "./lifecycle.ts";
-import { type Happening, type Job, status } from "./schema.ts";
+import { type HistoryEntry, type Job, status } from "./schema.ts";
 import { tier } from "./tiers.ts";
 
 export const totals = z.object({
@@ -30,7 +30,7 @@ export const noTotals: Totals = {
 };
 
 /** The totals after one more row of history. */
-export function counted(before: Totals, row: Happening, job: Job): Totals {
+export function addToTotals(before: Totals, row: HistoryEntry, job: Job): Totals {
   const byStatus = { ...before.byStatus };
   if (row.from !== null) byStatus[row.from] = (byStatus[row.from] ?? 0) - 1;
   byStatus[row.to] = (byStatus[row.to] ?? 0) + 1;
@@ -51,22 +51,26 @@ export function counted(before: Totals, row: Happening, job: Job): Totals {
   };
 }
 
-function promisesAfter({ promises }: Totals, row: Happening, { tier: promised, startByMs }: Job) {
-  const isBegun = row.event === "claimed" && row.attempt === 1;
+function promisesAfter(
+  { promises }: Totals,
+  row: HistoryEntry,
+  { tier: promised, startByMs }: Job,
+) {
+  const isStarted = row.event === "claimed" && row.attempt === 1;
   const isGivenUp = isFinal({ status: row.to }) && row.attempt === 0;
-  if (promised === null || startByMs === null || !(isBegun || isGivenUp)) return promises;
+  if (promised === null || startByMs === null || !(isStarted || isGivenUp)) return promises;
   const isLate = row.atMs > startByMs;
   // It was cancelled before anybody had to begin.
   if (isGivenUp && !isLate && row.event !== "ended") return promises;
   const { kept, broken } = promises[promised] ?? { kept: 0, broken: 0 };
-  const isKept = isBegun && !isLate;
+  const isKept = isStarted && !isLate;
   return {
     ...promises,
     [promised]: { kept: kept + Number(isKept), broken: broken + Number(!isKept) },
   };
 }
 
-const many = (what: string) => z.int().describe(what);
+const count = (what: string) => z.int().describe(what);
 const money = (what: string) =>
   z
     .record(z.string(), z.string())
@@ -74,30 +78,28 @@ const money = (what: string) =>
       `${what}, by token, in its smallest unit: the chain's own coin (the zero address), and the first 99 others`,
     );
 
-/** For `/docs`: the answer of `GET /api/v1/jobs/stats/overview`. */
+/** For `/docs`: the response of `GET /api/v1/jobs/stats/overview`. */
 export const overview = z.object({
-  jobs: many("all that ever were"),
+  jobs: count("all jobs ever created"),
   byStatus: z.record(status, z.int()),
   promises: z
     .record(tier, z.object({ kept: z.int(), broken: z.int() }))
     .describe("whether a worker began as soon as the job's tier promises"),
-  attempts: many("claims"),
-  attemptsFailed: many(
-    "claims that ended without a result; a result that was refused is none of them",
-  ),
+  attempts: count("claims"),
+  attemptsFailed: count("claims that ended without a result; a refused result does not count"),
   disputes: z.int(),
   confirmedShare: z.number().nullable().describe("of the jobs that ended; null: none has"),
   confirmedAfterMsMean: z
     .number()
     .nullable()
-    .describe("from creation to the creator's word, or to the end of the time for it"),
+    .describe("from creation to the creator's confirmation, or to the end of the review period"),
   escrowed: money("rewards of jobs that are not decided"),
-  paid: money("rewards that are a worker's"),
-  refunded: money("rewards that are their creator's again"),
+  paid: money("rewards paid to workers"),
+  refunded: money("rewards refunded to creators"),
   queue: z.object({
-    length: many("jobs that wait for a worker"),
-    oldestMs: z.number().nullable().describe("how long the first of them does"),
-    postponed: many("other open jobs, which wait for jobs or for a time"),
+    length: count("jobs that wait for a worker"),
+    oldestMs: z.number().nullable().describe("how long the oldest of them has waited"),
+    postponed: count("other open jobs, which wait for jobs or for a time"),
   }),
   capacity: z.object({
     usedShare: z
@@ -114,7 +116,7 @@ export const overview = z.object({
 });
 
 /** The totals in the form for clients. */
-export function overviewOf({ byStatus, confirmedAfterMs, promises, ...sums }: Totals) {
+export function toOverview({ byStatus, confirmedAfterMs, promises, ...sums }: Totals) {
   const count = (name: keyof typeof byStatus) => byStatus[name] ?? 0;
   const confirmed = count("confirmed");
   const ended = confirmed + count("cancelled") + count("failed") + count("expired");

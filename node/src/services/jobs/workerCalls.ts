@@ -1,6 +1,6 @@
 /** The calls of a worker that has a job. */
 import { isProven } from "../market/workers.ts";
-import { strategyFor } from "../scheduler/strategy.ts";
+import { findStrategy } from "../scheduler/strategy.ts";
 import {
   applyEventOrRefuse,
   findJob,
@@ -9,7 +9,7 @@ import {
   requireWorker,
 } from "./findJob.ts";
 import { isFinal, leaseMs, newLease } from "./lifecycle.ts";
-import { whyNot } from "./placement.ts";
+import { explainUnfit } from "./placement.ts";
 import { agreeOnNames, type Submission } from "./replication.ts";
 import type { Job } from "./schema.ts";
 import { applyEvent, type JobTables, saveJob } from "./tables.ts";
@@ -22,9 +22,9 @@ export function claim(c: JobTables & JobCall, by: string): Job {
   if (job.status === "assigned" && job.worker !== by) {
     refuse(409, "job.taken", { detail: `it is offered to ${job.worker}` });
   }
-  const why = job.status === "open" ? whyNot(c, worker, job) : null;
+  const why = job.status === "open" ? explainUnfit(c, worker, job) : null;
   if (why !== null) refuse(409, "job.unfit", { detail: `expected a worker that fits: ${why}` });
-  const strategy = strategyFor(c, "jobs");
+  const strategy = findStrategy(c, "jobs");
   if (job.status === "open" && job.provider === null && strategy !== undefined) {
     const detail = `jobs are placed by ${strategy} here: expected one that is offered to you, as GET /api/v1/jobs/available lists`;
     refuse(409, "job.notOffered", { detail });
@@ -39,7 +39,7 @@ export function claim(c: JobTables & JobCall, by: string): Job {
 }
 
 /** Finds a job that this worker has, or had last. */
-export function heldBy(c: JobTables & JobCall, by: string, fence: number): Job {
+export function requireClaim(c: JobTables & JobCall, by: string, fence: number): Job {
   const job = findJob(c);
   if (job.fence === fence && job.worker === by) return job;
   const detail = `expected the fence of the claim that counts, got ${fence}`;
@@ -57,7 +57,7 @@ export function submit(
   }
   const isVerified = c.workers.get(by)?.verified === true;
   const event = { kind: "completed", result, exitCode, output, names, isVerified } as const;
-  const job = applyEventOrRefuse(c, heldBy(c, by, fence), event, by);
+  const job = applyEventOrRefuse(c, requireClaim(c, by, fence), event, by);
   if (job.status !== "submitted") return job;
   if (output !== undefined) c.outputs.set(job.id, output);
   if (names !== undefined && agreeOnNames(job))
@@ -65,14 +65,18 @@ export function submit(
   return job;
 }
 
-export type Beat = {
+export type JobHeartbeat = {
   readonly fence: number;
   readonly state?: "preparing" | "running" | undefined;
   readonly progress?: number | undefined;
 };
 
-export function heartbeat(c: JobTables & JobCall, by: string, { fence, state, progress }: Beat) {
-  const held = heldBy(c, by, fence);
+export function heartbeat(
+  c: JobTables & JobCall,
+  by: string,
+  { fence, state, progress }: JobHeartbeat,
+) {
+  const held = requireClaim(c, by, fence);
   // The job was cancelled, or the worker was too late, and it does not know yet.
   if (isFinal(held)) return { leaseMs: 0, wanted: "stop" } as const;
   const isStarted = state === "running" && held.status === "preparing";

@@ -7,7 +7,7 @@ import { type GovernedParameters, readEffectiveParameters } from "../governance/
 import type { parameterChanges } from "../governance/tables.ts";
 import { changeId, type reputation, type Worker, type workers } from "./workers.ts";
 
-type Books = Pick<
+type ReputationContext = Pick<
   TimerContext<
     {
       workers: typeof workers;
@@ -37,7 +37,7 @@ const deltas = {
     Math.max(0, rules.REPUTATION_VERIFIED_LEAST - score),
   // Anyone can be a creator, and name a victim as provider. So a creator's word alone never lowers a score.
   confirmed: (rules: GovernedParameters, _score: number, quality: number | null) =>
-    gainedBy(rules, quality ?? 0),
+    gainForQuality(rules, quality ?? 0),
   rejected: (rules: GovernedParameters) => -rules.REPUTATION_LOST_REJECTED,
   // A reported failure costs nothing: the job is retried at once, and may itself be at fault. Silence costs time.
   failed: () => 0,
@@ -45,7 +45,7 @@ const deltas = {
   timedOut: (rules: GovernedParameters) => -rules.REPUTATION_LOST_TIMED_OUT,
 } as const;
 
-function gainedBy(rules: GovernedParameters, quality: number): number {
+function gainForQuality(rules: GovernedParameters, quality: number): number {
   if (quality >= 90) return rules.REPUTATION_GAINED_QUALITY_90;
   if (quality >= 75) return rules.REPUTATION_GAINED_QUALITY_75;
   return quality >= 60 ? rules.REPUTATION_GAINED_QUALITY_60 : 0;
@@ -54,24 +54,28 @@ function gainedBy(rules: GovernedParameters, quality: number): number {
 const failures: ReadonlySet<string> = new Set(["rejected", "failed", "abandoned", "timedOut"]);
 
 /** @returns the worker after the change */
-export function judge(c: Books, worker: Worker, judgement: Judgement): Worker {
+export function updateReputation(
+  c: ReputationContext,
+  worker: Worker,
+  judgement: Judgement,
+): Worker {
   const { reason, job = null, earned } = judgement;
   const quality = judgement.reason === "confirmed" ? judgement.quality : null;
   const before = worker.reputation;
   const delta = deltas[reason](readEffectiveParameters(c.parameterChanges), before, quality);
   const score = Math.min(1000, Math.max(0, before + delta));
   const changes = worker.changes + 1;
-  const judged = {
+  const updated = {
     ...worker,
     reputation: score,
     changes,
     jobsCompleted: worker.jobsCompleted + (reason === "confirmed" ? 1 : 0),
     jobsFailed: worker.jobsFailed + (failures.has(reason) ? 1 : 0),
-    totalEarnings: earned === undefined ? worker.totalEarnings : sum(worker, earned),
+    totalEarnings: earned === undefined ? worker.totalEarnings : addEarnings(worker, earned),
   };
   const change = { delta: score - before, reputation: score, reason, quality, job, atMs: c.now };
   c.reputation.set(changeId(worker.address, changes), change);
-  c.workers.set(worker.address, judged);
+  c.workers.set(worker.address, updated);
   const { address } = worker;
   if (reason === "registered") recordClusterEvent(c, "WorkerRegistered", { worker: address });
   if (reason === "verified")
@@ -85,10 +89,13 @@ export function judge(c: Books, worker: Worker, judgement: Judgement): Worker {
       job,
     });
   }
-  return judged;
+  return updated;
 }
 
-function sum({ totalEarnings }: Worker, { token, amount }: NonNullable<Judgement["earned"]>) {
+function addEarnings(
+  { totalEarnings }: Worker,
+  { token, amount }: NonNullable<Judgement["earned"]>,
+) {
   if (amount === "0") return totalEarnings;
   return { ...totalEarnings, [token]: `${BigInt(totalEarnings[token] ?? 0) + BigInt(amount)}` };
 }

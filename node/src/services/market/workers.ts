@@ -85,14 +85,14 @@ export const change = z.object({
 });
 export type Change = z.output<typeof change>;
 
-const kept = (name: string) => ({ key: `dstack-cluster/workers/${name}`, guarded: true });
+const guardedKey = (name: string) => ({ key: `dstack-cluster/workers/${name}`, guarded: true });
 
 /** Keyed by address. */
-export const workers = table(worker, kept("workers"));
+export const workers = table(worker, guardedKey("workers"));
 /** Milliseconds for which a device was free for jobs, by address and day, `0x…/2026-01-31`. */
-export const given = table(z.number(), kept("given"));
+export const given = table(z.number(), guardedKey("given"));
 /** Keyed by `changeId`. */
-export const reputation = table(change, kept("reputation"));
+export const reputation = table(change, guardedKey("reputation"));
 
 /** @param nth the change's number in the worker's history, from 1 */
 export function changeId(address: string, nth: number): string {

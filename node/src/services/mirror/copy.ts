@@ -8,7 +8,7 @@ import type { Client } from "pg";
 import type { At } from "../../framework/service.ts";
 import { membership } from "../events/daemon.ts";
 import { newestFirst } from "../events/tables.ts";
-import { type fields, jsonFor, layout, names, recordOf, schema } from "./layout.ts";
+import { type fields, layout, names, schema, toPostgresJson, toRecord } from "./layout.ts";
 
 type MemberContext = Pick<At<typeof fields>, "read" | "changes">;
 type Changed = NonNullable<ReturnType<MemberContext["changes"]>>;
@@ -24,16 +24,16 @@ const lock = `SELECT pg_try_advisory_xact_lock(hashtext('${schema}')) AS "isMine
  * @returns whether there is more to copy at once
  * @throws Error from the database, or if it holds another cluster's tables
  */
-export async function copyOn(client: Client, at: MemberContext): Promise<boolean> {
+export async function copyNextBatch(client: Client, at: MemberContext): Promise<boolean> {
   // Addresses are the same on every development chain, and after each restart of one. Block hashes are not.
   const cluster = at.read(({ events }) => events.get(newestFirst(membership, 1))?.blockHash);
   if (cluster === undefined) {
     await createEmptyTables(client);
     return false;
   }
-  const before = await reachedIn(client, cluster);
+  const before = await readPosition(client, cluster);
   const ahead = before === null ? null : at.changes(before);
-  if (before !== null && ahead !== null && !isWorthIt(ahead, before.revision)) return false;
+  if (before !== null && ahead !== null && !isWorthWriting(ahead, before.revision)) return false;
   await client.query(begin);
   if (!(await client.query(lock)).rows[0].isMine) {
     // Another member is writing.
@@ -42,9 +42,10 @@ export async function copyOn(client: Client, at: MemberContext): Promise<boolean
   }
   if (before === null) await client.query(layout);
   // Another member may have written since.
-  const since = await reachedIn(client, cluster);
+  const since = await readPosition(client, cluster);
   const next = since === null ? null : at.changes(since);
-  const { revision } = next === null ? await beginAnew(client, at) : await write(client, next);
+  const { revision } =
+    next === null ? await copyFromScratch(client, at) : await write(client, next);
   await client.query(`DELETE FROM ${schema}.mirror`);
   await client.query(`INSERT INTO ${schema}.mirror VALUES ($1, $2)`, [cluster, revision]);
   await client.query("COMMIT");
@@ -52,8 +53,7 @@ export async function copyOn(client: Client, at: MemberContext): Promise<boolean
 }
 
 /**
- * A new cluster reads no events until somebody needs them. Its tables can be queried all the same, and a database that
- * is away is noticed.
+ * A new cluster reads no events until somebody needs them. Its tables can be queried all the same, and a database that is unreachable is noticed.
  */
 async function createEmptyTables(client: Client): Promise<void> {
   if (await hasTables(client)) return;
@@ -67,13 +67,13 @@ async function hasTables(client: Client): Promise<boolean> {
   return rows[0].is;
 }
 
-function isWorthIt({ changes, reached, isNewest }: Changed, revision: number): boolean {
+function isWorthWriting({ changes, reached, isNewest }: Changed, revision: number): boolean {
   // If more follows, the position is saved even without changes: otherwise the same part would be read again.
   return changes.length > 0 || !isNewest || reached.revision - revision > revisionsBehindMax;
 }
 
 /** null if the database has no copy yet. */
-async function reachedIn(client: Client, cluster: string): Promise<{ revision: number } | null> {
+async function readPosition(client: Client, cluster: string): Promise<{ revision: number } | null> {
   if (!(await hasTables(client))) return null;
   const { rows } = await client.query(`SELECT cluster, revision FROM ${schema}.mirror`);
   const [row] = rows;
@@ -84,8 +84,8 @@ async function reachedIn(client: Client, cluster: string): Promise<{ revision: n
   );
 }
 
-/** Readers see the former rows until the commit. */
-async function beginAnew(client: Client, at: MemberContext): Promise<Changed["reached"]> {
+/** Readers see the previous rows until the commit. */
+async function copyFromScratch(client: Client, at: MemberContext): Promise<Changed["reached"]> {
   for (const name of names) await client.query(`DELETE FROM ${schema}.${name}`);
   let reached: Changed["reached"] | null = null;
   do {
@@ -102,10 +102,10 @@ async function write(client: Client, { changes, reached }: Changed): Promise<Cha
     if (ofTable.length === 0) continue;
     const ids = ofTable.map(({ id }) => id);
     await client.query(`DELETE FROM ${schema}.${name} WHERE id = ANY ($1)`, [ids]);
-    const rows = ofTable.map(recordOf).filter((row) => row !== null);
+    const rows = ofTable.map(toRecord).filter((row) => row !== null);
     await client.query(
       `INSERT INTO ${schema}.${name} SELECT * FROM jsonb_populate_recordset(NULL::${schema}.${name}, $1)`,
-      [jsonFor(rows)],
+      [toPostgresJson(rows)],
     );
   }
   return reached;

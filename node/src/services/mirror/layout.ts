@@ -45,23 +45,23 @@ export const layout = [
 ].join(";\n");
 
 /** The row as JSON, by its columns; null if it was deleted. */
-export function recordOf(change: Change<typeof fields>): object | null {
+export function toRecord(change: Change<typeof fields>): object | null {
   if (change.row === null) return null;
-  return { id: change.id, ...columnsOf(shown(change)) };
+  return { id: change.id, ...toColumns(flattenRow(change)) };
 }
 
-function shown(change: Change<typeof fields>): object {
-  const [revision, nth] = change.id.split("/");
+function flattenRow(change: Change<typeof fields>): object {
+  const [ownerId, nth] = change.id.split("/");
   if (change.row === null || change.table === "events" || change.table === "workers") {
     return change.row ?? {};
   }
   if (change.table === "job_events") {
     const { from, to, ...row } = change.row;
-    return { ...row, job: revision, nth, fromStatus: from, toStatus: to };
+    return { ...row, job: ownerId, nth, fromStatus: from, toStatus: to };
   }
   if (change.table === "reputation") {
     const { reputation: score, ...row } = change.row;
-    return { ...row, worker: revision, nth, score };
+    return { ...row, worker: ownerId, nth, score };
   }
   const { deadline, endsAt, ...row } = change.row;
   const times = { deadlineMs: deadline * 1_000, endsMs: endsAt * 1_000 };
@@ -69,12 +69,12 @@ function shown(change: Change<typeof fields>): object {
 }
 
 /** Converts names to columns. For example, `leaseEndsMs` becomes the time `lease_ends`. */
-function columnsOf(row: object): object {
+function toColumns(row: object): object {
   return Object.fromEntries(
     Object.entries(row).map(([name, value]) => {
       const column = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
       if (!column.endsWith("_ms")) return [column, value];
-      return [column.slice(0, -3), value === null ? null : timeOf(value)];
+      return [column.slice(0, -3), value === null ? null : formatTimestamp(value)];
     }),
   );
 }
@@ -82,12 +82,12 @@ function columnsOf(row: object): object {
 const lastMs = Date.UTC(9999, 11, 31);
 
 /** A job's creator may set a deadline beyond any calendar. */
-function timeOf(ms: number): string {
+function formatTimestamp(ms: number): string {
   return ms > lastMs ? "infinity" : new Date(ms).toISOString();
 }
 
 /** JSON for PostgreSQL, whose texts can hold neither the character 0 nor lone surrogates. */
-export function jsonFor(rows: readonly object[]): string {
+export function toPostgresJson(rows: readonly object[]): string {
   return JSON.stringify(rows).replace(/\\(u0000|ud[89a-f]..|.)/g, (all, escaped: string) =>
     escaped.length > 1 ? "\\ufffd" : all,
   );

@@ -1,5 +1,5 @@
 /**
- * Encodes requests and answers as bytes: Binary HTTP (RFC 9292), with the length before each part.
+ * Encodes requests and responses as bytes: Binary HTTP (RFC 9292), with the length before each part.
  *
  * It needs no package and no Node.js.
  */
@@ -29,19 +29,24 @@ const [requestKind, responseKind, streamedRequestKind] = [0, 1, 2];
 
 export function writeRequest(request: BinaryRequest): Bytes {
   const { method, scheme, authority, path, fields, body } = request;
-  const control = [method, scheme, authority, path].map((text) => withLength(latin1(text)));
-  return concatBytes(number(requestKind), ...control, writeFields(fields), withLength(body));
+  const control = [method, scheme, authority, path].map((text) => withLength(encodeLatin1(text)));
+  return concatBytes(encodeVarint(requestKind), ...control, writeFields(fields), withLength(body));
 }
 
 export function writeResponse({ status, fields, body }: BinaryResponse): Bytes {
-  return concatBytes(number(responseKind), number(status), writeFields(fields), withLength(body));
+  return concatBytes(
+    encodeVarint(responseKind),
+    encodeVarint(status),
+    writeFields(fields),
+    withLength(body),
+  );
 }
 
-/** Messages are padded to at least this size, so most calls and answers have the same length. */
+/** Messages are padded to at least this size, so most requests and responses have the same length. */
 const paddedBytesMin = 1_024;
 
 /** Hides the length by adding zeros up to a power of two (RFC 9292 §3.8). @param bytesMax the limit for padding */
-export function padded(message: Bytes, bytesMax: number): Bytes {
+export function padMessage(message: Bytes, bytesMax: number): Bytes {
   let length = paddedBytesMin;
   while (length < message.length) length *= 2;
   const whole = new Uint8Array(Math.max(message.length, Math.min(length, bytesMax)));
@@ -51,11 +56,11 @@ export function padded(message: Bytes, bytesMax: number): Bytes {
 
 /** @throws Error that says what was expected */
 export function readRequest(bytes: Uint8Array): BinaryRequest {
-  const reader = readerOf(bytes);
-  const kind = kindIn(reader, [requestKind, streamedRequestKind], "a request");
-  const control = () => textOf(reader.part("the request's first line"));
+  const reader = createReader(bytes);
+  const kind = readFramingIndicator(reader, [requestKind, streamedRequestKind], "a request");
+  const control = () => decodeLatin1(reader.part("the request's first line"));
   const [method, scheme, authority, path] = [control(), control(), control(), control()];
-  const content = kind === requestKind ? contentOf(reader) : streamedContentOf(reader);
+  const content = kind === requestKind ? readContent(reader) : readStreamedContent(reader);
   return { method, scheme, authority, path, ...content };
 }
 
@@ -65,13 +70,13 @@ export function readRequest(bytes: Uint8Array): BinaryRequest {
  * @throws Error that says what was expected
  */
 export function isHeadWithin(bytes: Uint8Array, bytesMax: number): boolean {
-  const reader = readerOf(bytes);
-  const kind = kindIn(reader, [requestKind, streamedRequestKind], "a request");
+  const reader = createReader(bytes);
+  const kind = readFramingIndicator(reader, [requestKind, streamedRequestKind], "a request");
   const control = () => reader.part("the request's first line").length;
   let length = control() + control() + control() + control();
   if (kind === requestKind) length += reader.isAtEnd() ? 0 : reader.part("fields").length;
   else {
-    for (const [name, value] of streamedLinesOf(reader)) {
+    for (const [name, value] of readStreamedFields(reader)) {
       length += name.length + value.length;
       if (length > bytesMax) break;
     }
@@ -81,12 +86,12 @@ export function isHeadWithin(bytes: Uint8Array, bytesMax: number): boolean {
 
 /** Skips interim responses. @throws Error that says what was expected */
 export function readResponse(bytes: Uint8Array): BinaryResponse {
-  const reader = readerOf(bytes);
-  kindIn(reader, [responseKind], "an answer");
+  const reader = createReader(bytes);
+  readFramingIndicator(reader, [responseKind], "an answer");
   for (;;) {
     const status = reader.number("a status");
     if (status < 100 || status > 599) throw malformed(`a status from 100 to 599, got ${status}`);
-    if (status >= 200) return { status, ...contentOf(reader) };
+    if (status >= 200) return { status, ...readContent(reader) };
     readFields(reader);
   }
 }
@@ -100,7 +105,7 @@ type Reader = {
   rest(): Uint8Array;
 };
 
-function readerOf(bytes: Uint8Array): Reader {
+function createReader(bytes: Uint8Array): Reader {
   let at = 0;
   const take = (length: number, what: string): Uint8Array => {
     if (length > bytes.length - at) throw malformed(`${what}, got the end`);
@@ -121,14 +126,14 @@ function readerOf(bytes: Uint8Array): Reader {
   };
 }
 
-function kindIn(reader: Reader, expected: readonly number[], what: string): number {
+function readFramingIndicator(reader: Reader, expected: readonly number[], what: string): number {
   const kind = reader.number("a framing indicator");
   if (expected.includes(kind)) return kind;
   throw malformed(`${what} (framing indicator ${expected.join(" or ")}), got ${kind}`);
 }
 
 /** Empty parts at the end may be left out. Then zeros may follow, to hide the length (RFC 9292 §3.8). */
-function contentOf(reader: Reader): { readonly fields: Fields; readonly body: Bytes } {
+function readContent(reader: Reader): { readonly fields: Fields; readonly body: Bytes } {
   const fields = reader.isAtEnd() ? [] : readFields(reader);
   const body = reader.isAtEnd() ? new Uint8Array() : concatBytes(reader.part("a body"));
   // Trailers, which nobody here uses.
@@ -137,23 +142,23 @@ function contentOf(reader: Reader): { readonly fields: Fields; readonly body: By
   return { fields, body };
 }
 
-function streamedContentOf(reader: Reader): { readonly fields: Fields; readonly body: Bytes } {
-  const lines = [...streamedLinesOf(reader)];
+function readStreamedContent(reader: Reader): { readonly fields: Fields; readonly body: Bytes } {
+  const lines = [...readStreamedFields(reader)];
   const body = new Uint8Array(reader.rest().length);
   let length = 0;
-  for (const piece of streamedPartsOf(reader, "a piece of the body")) {
+  for (const piece of readStreamedParts(reader, "a piece of the body")) {
     body.set(piece, length);
     length += piece.length;
   }
   // Trailers.
-  for (const _ of streamedLinesOf(reader));
+  for (const _ of readStreamedFields(reader));
   expectPadding(reader);
-  const fields = lines.map(([name, value]) => [textOf(name), textOf(value)] as const);
+  const fields = lines.map(([name, value]) => [decodeLatin1(name), decodeLatin1(value)] as const);
   return { fields, body: body.slice(0, length) };
 }
 
-function* streamedLinesOf(reader: Reader): Generator<readonly [Uint8Array, Uint8Array]> {
-  for (const name of streamedPartsOf(reader, "a field's name")) {
+function* readStreamedFields(reader: Reader): Generator<readonly [Uint8Array, Uint8Array]> {
+  for (const name of readStreamedParts(reader, "a field's name")) {
     yield [name, reader.part("a field's value")];
   }
 }
@@ -162,7 +167,7 @@ function* streamedLinesOf(reader: Reader): Generator<readonly [Uint8Array, Uint8
 const partsMax = 10_000;
 
 /** Reads parts up to an empty one. At the end of the message, that one may be missing. */
-function* streamedPartsOf(reader: Reader, what: string): Generator<Uint8Array> {
+function* readStreamedParts(reader: Reader, what: string): Generator<Uint8Array> {
   if (reader.isAtEnd()) return;
   for (let count = 0; count <= partsMax; count += 1) {
     const part = reader.part(what);
@@ -177,35 +182,38 @@ function expectPadding(reader: Reader): void {
 }
 
 function readFields(reader: Reader): Fields {
-  const section = readerOf(reader.part("fields"));
+  const section = createReader(reader.part("fields"));
   const fields: [string, string][] = [];
   while (!section.isAtEnd()) {
-    fields.push([textOf(section.part("a field's name")), textOf(section.part("a field's value"))]);
+    fields.push([
+      decodeLatin1(section.part("a field's name")),
+      decodeLatin1(section.part("a field's value")),
+    ]);
   }
   return fields;
 }
 
 function writeFields(fields: Fields): Bytes {
-  return withLength(concatBytes(...fields.flat().map((text) => withLength(latin1(text)))));
+  return withLength(concatBytes(...fields.flat().map((text) => withLength(encodeLatin1(text)))));
 }
 
-const withLength = (bytes: Uint8Array): Bytes => concatBytes(number(bytes.length), bytes);
+const withLength = (bytes: Uint8Array): Bytes => concatBytes(encodeVarint(bytes.length), bytes);
 
 /** Up to 2³⁰ − 1, because nothing here is longer. */
-function number(value: number): Bytes {
+function encodeVarint(value: number): Bytes {
   if (value < 2 ** 6) return Uint8Array.of(value);
   if (value < 2 ** 14) return Uint8Array.of(0x40 | (value >> 8), value);
   return Uint8Array.of(0x80 | (value >> 24), value >> 16, value >> 8, value);
 }
 
 /** One byte for each character, as in HTTP's own fields. */
-function latin1(text: string): Bytes {
+function encodeLatin1(text: string): Bytes {
   const codes = Array.from(text, (character) => character.codePointAt(0) ?? 0);
   if (codes.some((code) => code > 255)) throw malformed(`bytes, got ${JSON.stringify(text)}`);
   return Uint8Array.from(codes);
 }
 
-const textOf = (bytes: Uint8Array): string =>
+const decodeLatin1 = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
 
 const malformed = (expected: string): Error => new Error(`Binary HTTP: expected ${expected}`);

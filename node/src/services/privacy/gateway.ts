@@ -1,11 +1,11 @@
-/** Decrypts a request, has this node answer it, and encrypts the answer. It learns the request, but not its origin. */
+/** Decrypts a request, has this node answer it, and encrypts the response. It learns the request, but not its origin. */
 import type { At } from "../../framework/service.ts";
 import { concatBytes } from "../hpke.ts";
 import {
   type BinaryRequest,
   type BinaryResponse,
   isHeadWithin,
-  padded,
+  padMessage,
   readRequest,
   writeResponse,
 } from "./binaryHttp.ts";
@@ -15,13 +15,13 @@ import type { KeyRing } from "./keys.ts";
 const headBytesMax = 16 * 1024;
 const responseBytesMax = 4 * 1_048_576;
 /** Bounds the memory for open requests. */
-const underWayMax = 64;
+const inFlightMax = 64;
 
-/** The relay gets this instead of an encrypted answer. It reveals nothing about the request. */
+/** The relay gets this instead of an encrypted response. It reveals nothing about the request. */
 export type Declined = "unknown" | "repeated" | "busy";
 
 export type Gateway = {
-  answer(
+  handle(
     sealed: Uint8Array,
     at: Pick<At<never>, "endpoint" | "serve">,
   ): Promise<Uint8Array | Declined>;
@@ -33,7 +33,7 @@ export type Gateway = {
 
 export function createGateway(ring: Pick<KeyRing, "open">): Gateway {
   const served = new WeakSet<Request>();
-  let [underWay, answered] = [0, 0];
+  let [inFlight, answered] = [0, 0];
 
   async function serve(
     request: Request,
@@ -42,35 +42,35 @@ export function createGateway(ring: Pick<KeyRing, "open">): Gateway {
     served.add(request);
     const response = await serve(request);
     const isEndless = response.headers.get("content-type")?.startsWith("text/event-stream");
-    const body = isEndless === true ? null : await bodyOf(response);
+    const body = isEndless === true ? null : await readBody(response);
     if (body !== null) return { status: response.status, fields: [...response.headers], body };
     await response.body?.cancel();
-    const detail = `expected an answer that ends, of at most ${responseBytesMax} bytes`;
+    const detail = `expected a response that is not a stream, of at most ${responseBytesMax} bytes`;
     return problem(400, "privacy.answerTooLong", detail);
   }
 
   return {
     isSealed: (request) => served.has(request),
     answered: () => answered,
-    async answer(sealed, at) {
-      if (underWay >= underWayMax) return "busy";
-      underWay += 1;
+    async handle(sealed, at) {
+      if (inFlight >= inFlightMax) return "busy";
+      inFlight += 1;
       try {
         const opened = await ring.open(sealed);
         if (typeof opened === "string") return opened;
         answered += 1;
-        const request = requestIn(opened.request, at.endpoint);
+        const request = decodeRequest(opened.request, at.endpoint);
         const response = request instanceof Request ? await serve(request, at) : request;
-        return await opened.sealResponse(padded(writeResponse(response), responseBytesMax));
+        return await opened.sealResponse(padMessage(writeResponse(response), responseBytesMax));
       } finally {
-        underWay -= 1;
+        inFlight -= 1;
       }
     },
   };
 }
 
-/** @returns the answer, if this is no request to this node */
-function requestIn(bytes: Uint8Array, endpoint: string): Request | BinaryResponse {
+/** @returns an error response if the bytes are not a valid request to this node */
+function decodeRequest(bytes: Uint8Array, endpoint: string): Request | BinaryResponse {
   try {
     if (!isHeadWithin(bytes, headBytesMax)) {
       const detail = `the request's first line and headers: expected at most ${headBytesMax} bytes`;
@@ -78,7 +78,7 @@ function requestIn(bytes: Uint8Array, endpoint: string): Request | BinaryRespons
     }
     const request = readRequest(bytes);
     const own = new URL(endpoint);
-    const host = hostIn(request);
+    const host = findHost(request);
     if (host !== "" && URL.parse(`${own.protocol}//${host}`)?.host !== own.host) {
       return problem(421, "privacy.elsewhere", `this member answers for ${own.host} alone`);
     }
@@ -94,11 +94,11 @@ function requestIn(bytes: Uint8Array, endpoint: string): Request | BinaryRespons
   }
 }
 
-const hostIn = ({ authority, fields }: BinaryRequest): string =>
+const findHost = ({ authority, fields }: BinaryRequest): string =>
   authority || (fields.find(([name]) => name.toLowerCase() === "host")?.[1] ?? "");
 
 /** @returns null if it is too long */
-async function bodyOf({ body }: Response): Promise<BinaryResponse["body"] | null> {
+async function readBody({ body }: Response): Promise<BinaryResponse["body"] | null> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
   for await (const piece of body ?? []) {

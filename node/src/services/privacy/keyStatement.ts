@@ -6,7 +6,7 @@ export type KeyStatement = {
   readonly endpoint: string;
   /** A key configuration of RFC 9458, in hex. */
   readonly config: string;
-  /** The wallet's signature of `wordOnKey`, in the form of `At.sign`. */
+  /** The wallet's signature of `keyStatementText`, in the form of `At.sign`. */
   readonly signature: string;
   /** A quote of the member's machine over the same text, in the form of `At.quote`. */
   readonly quote: string;

@@ -7,17 +7,22 @@
 import { bytesToHex } from "@noble/hashes/utils";
 import type { At } from "../../framework/service.ts";
 import { generateKeyPair, type KeyPair } from "../hpke.ts";
-import { type OpenedRequest, openRequest, partsOf, writeKeyConfig } from "./encapsulation.ts";
+import {
+  type OpenedRequest,
+  openRequest,
+  parseSealedHeader,
+  writeKeyConfig,
+} from "./encapsulation.ts";
 import { type KeyStatement, keyStatementText } from "./keyStatement.ts";
 
-export type Speaker = Pick<
+export type KeySigner = Pick<
   At<never>,
   "member" | "endpoint" | "chain" | "sign" | "quote" | "members"
 >;
 
 export type KeyRing = {
-  /** The statement for the newest key. @throws by its promise: Error while there is no quote for it */
-  statement(at: Speaker): Promise<KeyStatement>;
+  /** The statement for the newest key. Rejects with an Error while there is no quote for it */
+  statement(at: KeySigner): Promise<KeyStatement>;
   /** Opens each request only once. */
   open(sealed: Uint8Array): Promise<OpenedRequest | "unknown" | "repeated">;
 };
@@ -32,7 +37,7 @@ type Key = KeyPair & {
 
 const renewMs = 3_600_000;
 /** Clients may continue to use a known key for this long. */
-const goodMs = 2 * renewMs;
+const validMs = 2 * renewMs;
 /** Bounds the list of requests to some five megabytes for each key. A flood makes the key change sooner. */
 const requestsMax = 50_000;
 const keysMax = 4;
@@ -40,9 +45,9 @@ const keysMax = 4;
 /** @param nowMs a clock that no host can set */
 export function createKeyRing(nowMs: () => number): KeyRing {
   let keys: readonly Key[] = [];
-  let isMaking: Promise<Key> | null = null;
+  let pendingKey: Promise<Key> | null = null;
 
-  async function make(): Promise<Key> {
+  async function createKey(): Promise<Key> {
     const [last] = keys;
     const id = ((last?.id ?? 0) + 1) % 256;
     const made = { ...(await generateKeyPair()), id, sinceMs: nowMs(), seen: new Set<string>() };
@@ -52,31 +57,31 @@ export function createKeyRing(nowMs: () => number): KeyRing {
   }
 
   async function newest(): Promise<Key> {
-    keys = keys.filter(({ sinceMs }) => nowMs() - sinceMs < goodMs);
+    keys = keys.filter(({ sinceMs }) => nowMs() - sinceMs < validMs);
     const [key] = keys;
-    const isGood = key && nowMs() - key.sinceMs < renewMs && key.seen.size < requestsMax;
-    if (isGood) return key;
-    isMaking ??= make().finally(() => {
-      isMaking = null;
+    const isUsable = key && nowMs() - key.sinceMs < renewMs && key.seen.size < requestsMax;
+    if (isUsable) return key;
+    pendingKey ??= createKey().finally(() => {
+      pendingKey = null;
     });
-    return isMaking;
+    return pendingKey;
   }
 
   return {
     async statement(at) {
       const key = await newest();
       // Quotes take long, so there is one for each key.
-      key.statement ??= stateKey(key, at).catch((error: unknown) => {
+      key.statement ??= signKeyStatement(key, at).catch((error: unknown) => {
         key.statement = null;
         throw error;
       });
       return key.statement;
     },
     async open(sealed) {
-      const parts = partsOf(sealed);
+      const parts = parseSealedHeader(sealed);
       if (parts === null) return "unknown";
       const { keyId, ephemeral } = parts;
-      const key = keys.find(({ id, sinceMs }) => id === keyId && nowMs() - sinceMs < goodMs);
+      const key = keys.find(({ id, sinceMs }) => id === keyId && nowMs() - sinceMs < validMs);
       if (key === undefined || key.seen.size >= 2 * requestsMax) return "unknown";
       const opened = await openRequest(key.privateKey, sealed).catch(() => null);
       if (opened === null) return "unknown";
@@ -89,9 +94,9 @@ export function createKeyRing(nowMs: () => number): KeyRing {
   };
 }
 
-async function stateKey(key: Key, at: Speaker): Promise<KeyStatement> {
+async function signKeyStatement(key: Key, at: KeySigner): Promise<KeyStatement> {
   const { member, endpoint, chain } = at;
   const config = bytesToHex(writeKeyConfig(key));
-  const word = keyStatementText({ ...chain, member, config });
-  return { member, endpoint, config, signature: at.sign(word), ...(await at.quote(word)) };
+  const text = keyStatementText({ ...chain, member, config });
+  return { member, endpoint, config, signature: at.sign(text), ...(await at.quote(text)) };
 }

@@ -4,39 +4,39 @@ import { createFairLimiter } from "../../framework/fairLimiter.ts";
 import type { Served } from "../../framework/service.ts";
 import { mediaTypes, sealedBytesMax } from "./encapsulation.ts";
 import type { Gateway } from "./gateway.ts";
-import { doesRelay, handOver, type MemberContext, type Traffic } from "./members.ts";
+import { doesRelay, forwardToGateway, type MemberContext, type Traffic } from "./members.ts";
 
 type RelayCall = Served<{ readonly member: string }>;
 
 export type Relay = {
-  take(call: RelayCall, at: MemberContext): Promise<Response>;
+  handle(call: RelayCall, at: MemberContext): Promise<Response>;
   traffic(): Pick<Traffic, "relayed" | "failed">;
 };
 
 /** Bounds the memory for open requests. Only complete ones count, or slow senders would block all others. */
-const underWayMax = 64;
+const inFlightMax = 64;
 
 export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
   let [relayed, failed] = [0, 0];
-  const shares = createFairLimiter(underWayMax);
+  const limiter = createFairLimiter(inFlightMax);
 
-  async function pass(
+  async function forward(
     { params, refuse, unavailable }: RelayCall,
     sealed: Uint8Array,
     at: MemberContext,
   ): Promise<Response> {
     const { member } = params;
     relayed += 1;
-    const answered = await handOver(member, sealed, at).catch((error: unknown) => {
+    const response = await forwardToGateway(member, sealed, at).catch((error: unknown) => {
       failed += 1;
       return unavailable("privacy.away", { detail: getErrorMessage(error), outcome: "indefinite" });
     });
-    if (typeof answered !== "string") {
+    if (typeof response !== "string") {
       const headers = { "content-type": mediaTypes.response, "cache-control": "no-store" };
-      return new Response(answered, { headers });
+      return new Response(response, { headers });
     }
     failed += 1;
-    switch (answered) {
+    switch (response) {
       case "unknown":
         return unknownKey(member);
       case "repeated":
@@ -45,38 +45,38 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
           outcome: "indefinite",
         });
       case "busy":
-        return unavailable("privacy.busy", { detail: `${member} has too many under way` });
+        return unavailable("privacy.busy", { detail: `${member} has too many requests in flight` });
       default:
-        return answered satisfies never;
+        return response satisfies never;
     }
   }
 
   return {
     traffic: () => ({ relayed, failed }),
-    async take(call, at) {
+    async handle(call, at) {
       if (!doesRelay(at)) {
         call.unavailable("privacy.resting", { detail: "this member relays nothing: ask another" });
       }
-      refuseOthers(call, at);
+      validateRelayRequest(call, at);
       // Otherwise a single request, encrypted several times, could go round many times.
       if (isSealed(call.request)) {
         call.refuse(400, "privacy.nested", { detail: "a sealed request: expected none in it" });
       }
       const sealed = await call.read(sealedBytesMax);
-      // All other members relay to that member too, and it has no more places than one of them.
-      const leave =
-        shares.take(call.address, at.members().length - 1) ??
-        call.unavailable("privacy.busy", { detail: "too many are under way here" });
+      // All other members relay to that member too, and it has no more slots than one of them.
+      const release =
+        limiter.take(call.address, at.members().length - 1) ??
+        call.unavailable("privacy.busy", { detail: "too many requests are in flight here" });
       try {
-        return await pass(call, sealed, at);
+        return await forward(call, sealed, at);
       } finally {
-        leave();
+        release();
       }
     },
   };
 }
 
-function refuseOthers({ request, params, refuse }: RelayCall, at: MemberContext): void {
+function validateRelayRequest({ request, params, refuse }: RelayCall, at: MemberContext): void {
   const type = request.headers.get("content-type");
   if (type !== mediaTypes.request) {
     const detail = `the content type: expected ${mediaTypes.request}, got ${type ?? "none"}`;

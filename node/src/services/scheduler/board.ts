@@ -1,8 +1,8 @@
 /** The workers and jobs of one plan, in a fixed order, and how jobs are assigned to them. */
 
-import { ableTo } from "./requirements.ts";
-import { type Amounts, clear, neededBy, type Room, roomOf, take } from "./room.ts";
-import { type Host, meritsOf } from "./score.ts";
+import { findEligibleHosts } from "./requirements.ts";
+import { type Amounts, allocate, createRoom, type Room, resetRoom, toAmounts } from "./room.ts";
+import { createMeritCalculator, type Host } from "./score.ts";
 import type { Job, Worker } from "./types.ts";
 
 export type Board = {
@@ -21,22 +21,22 @@ export type Task = {
 /** The host for each task; null if it waits. */
 export type Layout = readonly (Host | null)[];
 
-export function boardOf(workers: readonly Worker[], jobs: readonly Job[]): Board {
+export function createBoard(workers: readonly Worker[], jobs: readonly Job[]): Board {
   const inOrder = workers.toSorted((a, b) => compare(a.address, b.address));
-  const merits = meritsOf(inOrder);
+  const merits = createMeritCalculator(inOrder);
   const groups = new Map(
     [...Map.groupBy(inOrder, ({ group }) => group)].map(([name, members]) => [
       name,
-      roomOf(members),
+      createRoom(members),
     ]),
   );
   const hosts = inOrder.map((worker): Host => {
-    const own = roomOf([worker]);
+    const own = createRoom([worker]);
     return { worker, merits: merits(worker), own, group: groups.get(worker.group) ?? own };
   });
   const tasks = jobs
     .toSorted((a, b) => b.priority - a.priority || a.startByMs - b.startByMs || compare(a.id, b.id))
-    .map((job) => ({ job, needs: neededBy(job), hosts: ableTo(job, hosts) }));
+    .map((job) => ({ job, needs: toAmounts(job), hosts: findEligibleHosts(job, hosts) }));
   return { tasks, rooms: [...new Set(hosts.flatMap(({ own, group }) => [own, group]))] };
 }
 
@@ -48,12 +48,12 @@ export type Choose = (task: Task, hosts: readonly Host[], index: number) => Host
  * @param choose returns one of the hosts with room for the task
  */
 export function layOut({ tasks, rooms }: Board, choose: Choose): Layout {
-  for (const room of rooms) clear(room);
+  for (const room of rooms) resetRoom(room);
   return tasks.map((task, index) => {
     if (typeof task.hosts === "string") return null;
     const host = choose(task, task.hosts, index);
     if (host === null) return null;
-    for (const room of [host.own, host.group]) take(room, task.needs, task.job.replicaOf);
+    for (const room of [host.own, host.group]) allocate(room, task.needs, task.job.replicaOf);
     return host;
   });
 }

@@ -4,11 +4,11 @@
  * @see K. Deb, A. Pratap, S. Agarwal, T. Meyarivan: A fast and elitist multiobjective genetic algorithm: NSGA-II (2002)
  */
 
-export type Solution<Genes> = Judged & { readonly genes: Genes };
+export type Solution<Genes> = Fitness & { readonly genes: Genes };
 
-export type Judged = {
+export type Fitness = {
   /** Failures, the most important first. Fewer failures are better, whatever the merits. */
-  readonly failings: readonly number[];
+  readonly violations: readonly number[];
   /** Higher is better. */
   readonly merits: readonly number[];
 };
@@ -16,22 +16,22 @@ export type Judged = {
 type Search<Genes> = {
   /** The initial solutions, at least one. The result is never dominated by any of them. */
   readonly seeds: readonly Genes[];
-  judge(genes: Genes): Solution<Genes>;
+  evaluate(genes: Genes): Solution<Genes>;
   /** Returns a child of two solutions, with a mutation now and then. */
   breed(mother: Genes, father: Genes): Genes;
   /** 0 <= x < 1. */
   random(): number;
   readonly populationSize: number;
-  /** The limit on calls of `judge`. The seeds are judged in any case. */
+  /** The limit on calls of `evaluate`. The seeds are evaluated in any case. */
   readonly evaluationsMax: number;
 };
 
 /** @returns the front: every solution found that no other one dominates, one for each set of merits */
 export function evolve<Genes>(search: Search<Genes>): readonly Solution<Genes>[] {
-  const { judge, breed, random, populationSize, evaluationsMax } = search;
+  const { evaluate: judge, breed, random, populationSize, evaluationsMax } = search;
   const seeds = search.seeds.map(judge);
   let left = evaluationsMax - seeds.length;
-  let population = ranked(seeds);
+  let population = rankSolutions(seeds);
   while (left > 0) {
     const parents = population;
     const parent = (): Genes => tournament(parents, random).solution.genes;
@@ -40,10 +40,10 @@ export function evolve<Genes>(search: Search<Genes>): readonly Solution<Genes>[]
     );
     left -= children.length;
     const all = [...parents.map(({ solution }) => solution), ...children];
-    population = ranked(all).slice(0, populationSize);
+    population = rankSolutions(all).slice(0, populationSize);
   }
   // A seed may be displaced, and a solution that it dominates may return. So the seeds are compared once more.
-  const [front = []] = frontsOf([...population.map(({ solution }) => solution), ...seeds]);
+  const [front = []] = sortIntoFronts([...population.map(({ solution }) => solution), ...seeds]);
   return [...new Map(front.map((solution) => [solution.merits.join(), solution])).values()];
 }
 
@@ -58,8 +58,8 @@ function tournament<Genes>(population: readonly Ranked<Genes>[], random: () => n
 type Ranked<Genes> = { readonly solution: Solution<Genes>; readonly distance: number };
 
 /** Sorted front by front, and in each front by crowding distance, the largest first. */
-function ranked<Genes>(solutions: readonly Solution<Genes>[]): readonly Ranked<Genes>[] {
-  return frontsOf(solutions).flatMap((front) => {
+function rankSolutions<Genes>(solutions: readonly Solution<Genes>[]): readonly Ranked<Genes>[] {
+  return sortIntoFronts(solutions).flatMap((front) => {
     const distances = crowdingDistances(front);
     return front
       .map((solution) => ({ solution, distance: distances.get(solution) ?? 0 }))
@@ -74,13 +74,13 @@ function crowdingDistances<Genes>(
   const distances = new Map(front.map((solution) => [solution, 0]));
   const axisCount = front[0]?.merits.length ?? 0;
   for (let axis = 0; axis < axisCount; axis += 1) {
-    const meritOf = (solution: Solution<Genes> | undefined): number =>
+    const getMerit = (solution: Solution<Genes> | undefined): number =>
       solution?.merits[axis] ?? Number.POSITIVE_INFINITY;
-    const along = front.toSorted((a, b) => meritOf(a) - meritOf(b));
-    const range = meritOf(along.at(-1)) - meritOf(along[0]);
+    const along = front.toSorted((a, b) => getMerit(a) - getMerit(b));
+    const range = getMerit(along.at(-1)) - getMerit(along[0]);
     if (range === 0) continue;
-    for (const [place, solution] of along.entries()) {
-      const gap = Math.abs(meritOf(along[place + 1]) - meritOf(along[place - 1]));
+    for (const [position, solution] of along.entries()) {
+      const gap = Math.abs(getMerit(along[position + 1]) - getMerit(along[position - 1]));
       distances.set(solution, (distances.get(solution) ?? 0) + gap / range);
     }
   }
@@ -94,7 +94,7 @@ type Entry<Genes> = {
 };
 
 /** The fast non-dominated sort: each front is only dominated by the ones before it. */
-function frontsOf<Genes>(
+function sortIntoFronts<Genes>(
   solutions: readonly Solution<Genes>[],
 ): readonly (readonly Solution<Genes>[])[] {
   const entries = solutions.map(
@@ -126,9 +126,9 @@ function defeat<Genes>(winner: Entry<Genes>, loser: Entry<Genes>): void {
 }
 
 /** Whether `a` is better than `b` in something, and worse in nothing. */
-export function dominates(a: Judged, b: Judged): boolean {
-  const differing = a.failings.findIndex((failing, index) => failing !== b.failings[index]);
-  if (differing >= 0) return (a.failings[differing] ?? 0) < (b.failings[differing] ?? 0);
+export function dominates(a: Fitness, b: Fitness): boolean {
+  const differing = a.violations.findIndex((violation, index) => violation !== b.violations[index]);
+  if (differing >= 0) return (a.violations[differing] ?? 0) < (b.violations[differing] ?? 0);
   let isBetter = false;
   for (const [axis, merit] of a.merits.entries()) {
     const other = b.merits[axis] ?? 0;

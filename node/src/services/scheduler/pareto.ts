@@ -4,9 +4,9 @@
  */
 
 import { type Board, type Choose, type Layout, layOut, type Task } from "./board.ts";
-import { evolve, type Judged, type Solution } from "./nsga2.ts";
-import { fits, nothing } from "./room.ts";
-import { type Host, loadMerit, togetherness } from "./score.ts";
+import { evolve, type Fitness, type Solution } from "./nsga2.ts";
+import { fits, zeroAmounts } from "./room.ts";
+import { colocationPenalty, type Host, loadMerit } from "./score.ts";
 import type { Weights } from "./types.ts";
 
 type Search = {
@@ -25,27 +25,27 @@ export function bestOfFront(
   board: Board,
   { weights, seeds, seed, evaluationsMax }: Search,
 ): { readonly layout: Layout; readonly front: number } {
-  const random = randomOf(seed);
-  const judge = (wished: Layout): Solution<Layout> => {
-    const genes = layOut(board, wishedOrNext(wished));
-    return { genes, ...judged(board, genes, weights) };
+  const random = createRandom(seed);
+  const evaluate = (preferredLayout: Layout): Solution<Layout> => {
+    const genes = layOut(board, choosePreferredOrNext(preferredLayout));
+    return { genes, ...computeFitness(board, genes, weights) };
   };
   const breed = (mother: Layout, father: Layout): Layout =>
     mother.map((host, index) => {
-      if (random() < 1 / mother.length) return anyOf(board.tasks[index], random);
+      if (random() < 1 / mother.length) return pickRandomHost(board.tasks[index], random);
       return random() < 0.5 ? host : (father[index] ?? null);
     });
-  const front = evolve({ seeds, judge, breed, random, populationSize, evaluationsMax });
+  const front = evolve({ seeds, evaluate, breed, random, populationSize, evaluationsMax });
   const [best] = front.toSorted((a, b) => sum(b.merits) - sum(a.merits));
   return { layout: best?.genes ?? [], front: front.length };
 }
 
-/** Follows a wished layout. Jobs whose host is full go to the next one with room. */
-function wishedOrNext(wished: Layout): Choose {
+/** Follows a preferred layout. Jobs whose host is full go to the next one with room. */
+function choosePreferredOrNext(preferredLayout: Layout): Choose {
   return ({ needs }, hosts, index) => {
-    const wish = wished[index] ?? null;
-    if (wish !== null && fits(needs, wish.own)) return wish;
-    const from = wish === null ? 0 : hosts.indexOf(wish);
+    const preferred = preferredLayout[index] ?? null;
+    if (preferred !== null && fits(needs, preferred.own)) return preferred;
+    const from = preferred === null ? 0 : hosts.indexOf(preferred);
     for (let step = 0; step < hosts.length; step += 1) {
       const host = hosts[(from + step) % hosts.length];
       if (host !== undefined && fits(needs, host.own)) return host;
@@ -54,25 +54,25 @@ function wishedOrNext(wished: Layout): Choose {
   };
 }
 
-/** Judges the layout that is on the board. */
-function judged({ tasks }: Board, layout: Layout, weights: Weights): Judged {
+/** Evaluates the layout that is on the board. */
+function computeFitness({ tasks }: Board, layout: Layout, weights: Weights): Fitness {
   const waiting = new Map<number, number>();
-  let [together, placed, latency, load, trust, cost] = [0, 0, 0, 0, 0, 0];
+  let [penalty, placed, latency, load, trust, cost] = [0, 0, 0, 0, 0, 0];
   for (const [index, { job }] of tasks.entries()) {
     const host = layout[index] ?? null;
     waiting.set(job.priority, (waiting.get(job.priority) ?? 0) + (host === null ? 1 : 0));
     if (host === null) continue;
     placed += 1;
-    together += togetherness(host, job);
+    penalty += colocationPenalty(host, job);
     latency += host.merits.latency;
-    load += loadMerit(host, nothing);
+    load += loadMerit(host, zeroAmounts);
     trust += host.merits.trust;
     cost += host.merits.cost;
   }
   const mean = (weighed: number): number => Math.round((weighed / (placed || 1)) * 1e9) / 1e9;
   return {
     // Tasks are sorted by priority, so these entries are too.
-    failings: [...waiting.values(), together],
+    violations: [...waiting.values(), penalty],
     merits: [
       mean(weights.latency * latency),
       mean(weights.load * load),
@@ -82,7 +82,7 @@ function judged({ tasks }: Board, layout: Layout, weights: Weights): Judged {
   };
 }
 
-function anyOf(task: Task | undefined, random: () => number): Host | null {
+function pickRandomHost(task: Task | undefined, random: () => number): Host | null {
   if (task === undefined || typeof task.hosts === "string") return null;
   return task.hosts[Math.floor(random() * task.hosts.length)] ?? null;
 }
@@ -92,7 +92,7 @@ function sum(values: readonly number[]): number {
 }
 
 /** Mulberry32 (Tommy Ettinger, public domain): the same seed gives the same numbers at every member. */
-function randomOf(seed: number): () => number {
+function createRandom(seed: number): () => number {
   let state = seed | 0;
   return () => {
     state = (state + 0x6d2b79f5) | 0;

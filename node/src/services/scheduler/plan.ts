@@ -8,10 +8,10 @@
  *
  * Nothing is reserved for waiting jobs: small ones can overtake a large one for as long as they come.
  */
-import { type Board, boardOf, type Choose, type Layout, layOut } from "./board.ts";
+import { type Board, type Choose, createBoard, type Layout, layOut } from "./board.ts";
 import { bestOfFront } from "./pareto.ts";
-import { fits, nothing } from "./room.ts";
-import { type Host, loadMerit, scoreOf, togetherness } from "./score.ts";
+import { fits, zeroAmounts } from "./room.ts";
+import { colocationPenalty, computeScore, type Host, loadMerit } from "./score.ts";
 import type { Job, Weights, Worker } from "./types.ts";
 
 export type Strategy = "spread" | "binpack" | "trust" | "cost" | "pareto";
@@ -65,31 +65,36 @@ const strategies: Readonly<Record<Strategy, Weights>> = {
 export function plan(
   workers: readonly Worker[],
   jobs: readonly Job[],
-  { strategy = "spread", weights: givenWeights = {}, seed = 1, evaluationsMax = 500 }: Options = {},
+  {
+    strategy = "spread",
+    weights: weightOverrides = {},
+    seed = 1,
+    evaluationsMax = 500,
+  }: Options = {},
 ): Plan {
-  const board = boardOf(workers, jobs);
-  const usual = strategies[strategy];
+  const board = createBoard(workers, jobs);
+  const defaults = strategies[strategy];
   const weights = {
-    latency: givenWeights.latency ?? usual.latency,
-    load: givenWeights.load ?? usual.load,
-    trust: givenWeights.trust ?? usual.trust,
-    cost: givenWeights.cost ?? usual.cost,
+    latency: weightOverrides.latency ?? defaults.latency,
+    load: weightOverrides.load ?? defaults.load,
+    trust: weightOverrides.trust ?? defaults.trust,
+    cost: weightOverrides.cost ?? defaults.cost,
   };
   if (strategy !== "pareto") {
     const layout = layOut(board, bestHost(weights));
-    return { strategy, ...planOf(board, { layout, front: 1 }, weights) };
+    return { strategy, ...toPlan(board, { layout, front: 1 }, weights) };
   }
   const seeds = [weights, ...Object.values(strategies)].map((strategy) =>
     layOut(board, bestHost(strategy)),
   );
   const best = bestOfFront(board, { weights, seeds, seed, evaluationsMax });
-  return { strategy, ...planOf(board, best, weights) };
+  return { strategy, ...toPlan(board, best, weights) };
 }
 
 /** Says in one sentence why the plan chose this worker. */
-export function reasonFor({ strategy, front }: Plan, { merits }: Assignment): string {
+export function explainAssignment({ strategy, front }: Plan, { merits }: Assignment): string {
   const { latency, load, trust, cost } = merits;
-  const rule = strategy === "pareto" ? frontText(front) : rules[strategy];
+  const rule = strategy === "pareto" ? describeFront(front) : rules[strategy];
   return `${strategy}: ${rule}; merits from 0 to 1: speed ${latency}, room ${load}, trust ${trust}, price ${cost}`;
 }
 
@@ -100,7 +105,7 @@ const rules = {
   cost: "a low price counts most",
 };
 
-function frontText(front: number): string {
+function describeFront(front: number): string {
   return front === 1
     ? "no plan that it tried is better in any merit"
     : `the best in sum of ${front} plans that no other one beats in every merit`;
@@ -108,7 +113,7 @@ function frontText(front: number): string {
 
 const rounded = (share: number): number => Math.round(share * 1000) / 1000;
 
-function planOf(
+function toPlan(
   board: Board,
   { layout, front }: { readonly layout: Layout; readonly front: number },
   weights: Weights,
@@ -120,22 +125,25 @@ function planOf(
   for (const [index, { job, hosts }] of board.tasks.entries()) {
     const host = layout[index] ?? null;
     if (host !== null) {
-      const score = rounded(scoreOf(host, nothing, weights));
+      const score = rounded(computeScore(host, zeroAmounts, weights));
       const merits = {
         latency: rounded(host.merits.latency),
-        load: rounded(loadMerit(host, nothing)),
+        load: rounded(loadMerit(host, zeroAmounts)),
         trust: rounded(host.merits.trust),
         cost: rounded(host.merits.cost),
       };
       assignments.push({ job: job.id, worker: host.worker.address, score, merits });
     } else {
-      waiting.push({ job: job.id, why: typeof hosts === "string" ? hosts : busy(hosts.length) });
+      waiting.push({
+        job: job.id,
+        why: typeof hosts === "string" ? hosts : describeBusy(hosts.length),
+      });
     }
   }
   return { assignments, waiting, front };
 }
 
-function busy(hostCount: number): string {
+function describeBusy(hostCount: number): string {
   return hostCount === 1 ? "the only one who could is busy" : `all ${hostCount} who could are busy`;
 }
 
@@ -147,11 +155,11 @@ function bestHost(weights: Weights): Choose {
     let highest = Number.NEGATIVE_INFINITY;
     for (const host of hosts) {
       if (!fits(needs, host.own)) continue;
-      const together = togetherness(host, job);
-      const score = scoreOf(host, needs, weights);
+      const penalty = colocationPenalty(host, job);
+      const score = computeScore(host, needs, weights);
       // Among equals the first one is kept. Hosts are sorted by address.
-      if (together < fewest || (together === fewest && score > highest)) {
-        [best, fewest, highest] = [host, together, score];
+      if (penalty < fewest || (penalty === fewest && score > highest)) {
+        [best, fewest, highest] = [host, penalty, score];
       }
     }
     return best;

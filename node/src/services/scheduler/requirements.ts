@@ -9,70 +9,70 @@ type Requirement = {
   readonly isMet: (worker: Worker) => boolean;
 };
 
-/** @returns the able workers, busy or not; or why there are none */
-export function ableTo<Host extends { readonly worker: Worker }>(
+/** @returns the eligible workers, busy or not; or why there are none */
+export function findEligibleHosts<Host extends { readonly worker: Worker }>(
   job: Job,
   hosts: readonly Host[],
 ): readonly Host[] | string {
-  const requirements = requirementsOf(job);
-  let able = hosts;
-  for (const { isMet } of requirements) able = able.filter(({ worker }) => isMet(worker));
-  return able.length > 0 ? able : whyNobody(requirements, hosts);
+  const requirements = listRequirements(job);
+  let eligible = hosts;
+  for (const { isMet } of requirements) eligible = eligible.filter(({ worker }) => isMet(worker));
+  return eligible.length > 0 ? eligible : explainNoneEligible(requirements, hosts);
 }
 
-export function isAnyAble(job: Job, workers: readonly Worker[]): boolean {
-  const requirements = requirementsOf(job);
+export function isAnyEligible(job: Job, workers: readonly Worker[]): boolean {
+  const requirements = listRequirements(job);
   return workers.some((worker) => requirements.every(({ isMet }) => isMet(worker)));
 }
 
-function requirementsOf(job: Job): readonly Requirement[] {
+function listRequirements(job: Job): readonly Requirement[] {
   const { needs, provider, minReputation, gpuModel, vramMb, avoid, reward } = job;
-  const all: readonly (Requirement & { readonly isAsked: boolean })[] = [
-    { isAsked: true, description: `runs ${job.kind}`, isMet: (worker) => worker[job.kind] },
+  const all: readonly (Requirement & { readonly applies: boolean })[] = [
+    { applies: true, description: `runs ${job.kind}`, isMet: (worker) => worker[job.kind] },
     {
-      isAsked: provider !== null,
+      applies: provider !== null,
       description: `is ${provider}`,
       isMet: ({ address }) => address === provider,
     },
-    { isAsked: job.verifiedOnly, description: "is verified", isMet: ({ verified }) => verified },
+    { applies: job.verifiedOnly, description: "is verified", isMet: ({ verified }) => verified },
     {
-      isAsked: minReputation > 0,
+      applies: minReputation > 0,
       description: `has a reputation of ${minReputation}`,
       isMet: ({ reputation }) => reputation >= minReputation,
     },
     {
-      isAsked: gpuModel !== null,
+      applies: gpuModel !== null,
       description: `has the GPU ${gpuModel}`,
       isMet: (worker) => worker.gpuModel === gpuModel,
     },
     {
-      isAsked: vramMb > 0,
+      applies: vramMb > 0,
       description: `has ${vramMb} MB of VRAM free`,
       isMet: (worker) => worker.vramMb >= vramMb,
     },
     {
-      isAsked: needs.cpu > 0,
+      applies: needs.cpu > 0,
       description: `has ${needs.cpu} CPUs`,
       isMet: ({ total }) => milli(total.cpu) >= milli(needs.cpu),
     },
     {
-      isAsked: needs.memoryMb > 0,
+      applies: needs.memoryMb > 0,
       description: `has ${needs.memoryMb} MB of memory`,
       isMet: ({ total }) => total.memoryMb >= needs.memoryMb,
     },
-    { isAsked: job.network, description: "lends its network", isMet: ({ network }) => network },
-    { isAsked: true, description: "does it for its reward", isMet: ({ price }) => price <= reward },
+    { applies: job.network, description: "lends its network", isMet: ({ network }) => network },
+    { applies: true, description: "does it for its reward", isMet: ({ price }) => price <= reward },
     {
-      isAsked: avoid.length > 0,
+      applies: avoid.length > 0,
       description: "has not had a turn at it",
       isMet: ({ address }) => !avoid.includes(address),
     },
   ];
-  return all.filter(({ isAsked }) => isAsked);
+  return all.filter(({ applies: isAsked }) => isAsked);
 }
 
 /** Names only the requirements that matter: without any one of them, somebody could do it. */
-function whyNobody(
+function explainNoneEligible(
   requirements: readonly Requirement[],
   hosts: readonly { readonly worker: Worker }[],
 ): string {
@@ -80,8 +80,8 @@ function whyNobody(
   let named = requirements;
   for (const requirement of requirements) {
     const others = named.filter((other) => other !== requirement);
-    const isSomebody = hosts.some(({ worker }) => others.every(({ isMet }) => isMet(worker)));
-    if (!isSomebody) named = others;
+    const isAnyMatch = hosts.some(({ worker }) => others.every(({ isMet }) => isMet(worker)));
+    if (!isAnyMatch) named = others;
   }
   return `nobody ${named.map(({ description }) => description).join(" and ")}`;
 }

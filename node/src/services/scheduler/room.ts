@@ -8,30 +8,30 @@ export type Amounts = {
   readonly vramMb: number;
 };
 
-export const nothing: Amounts = { milliCpu: 0, memoryMb: 0, vramMb: 0 };
+export const zeroAmounts: Amounts = { milliCpu: 0, memoryMb: 0, vramMb: 0 };
 
 export type Room = {
   readonly total: Amounts;
-  readonly atFirst: Amounts;
-  readonly replicasAtFirst: ReadonlyMap<string, number>;
+  readonly initial: Amounts;
+  readonly initialReplicas: ReadonlyMap<string, number>;
   /** The capacity that remains after the jobs placed so far. */
   now: Amounts;
-  /** null while it equals `replicasAtFirst`. */
+  /** null while it equals `initialReplicas`. */
   replicas: Map<string, number> | null;
 };
 
-export function neededBy({ needs, vramMb }: Job): Amounts {
+export function toAmounts({ needs, vramMb }: Job): Amounts {
   return { milliCpu: milli(needs.cpu), memoryMb: needs.memoryMb, vramMb };
 }
 
-export function roomOf(workers: readonly Worker[]): Room {
+export function createRoom(workers: readonly Worker[]): Room {
   const sum = (amount: (worker: Worker) => number): number =>
     workers.reduce((total, worker) => total + amount(worker), 0);
   const vramMb = sum((worker) => worker.vramMb);
   const names = workers.flatMap(({ replicas = [] }) => replicas);
-  const replicasAtFirst = new Map<string, number>();
-  for (const name of names) replicasAtFirst.set(name, (replicasAtFirst.get(name) ?? 0) + 1);
-  const atFirst = {
+  const initialReplicas = new Map<string, number>();
+  for (const name of names) initialReplicas.set(name, (initialReplicas.get(name) ?? 0) + 1);
+  const initial = {
     milliCpu: sum(({ free }) => milli(free.cpu)),
     memoryMb: sum(({ free }) => free.memoryMb),
     vramMb,
@@ -41,7 +41,7 @@ export function roomOf(workers: readonly Worker[]): Room {
     memoryMb: sum((worker) => worker.total.memoryMb),
     vramMb,
   };
-  return { total, atFirst, replicasAtFirst, now: atFirst, replicas: null };
+  return { total, initial, initialReplicas, now: initial, replicas: null };
 }
 
 export function fits(needs: Amounts, { now }: Room): boolean {
@@ -50,24 +50,24 @@ export function fits(needs: Amounts, { now }: Room): boolean {
   );
 }
 
-export function replicasIn(room: Room, replicaOf: string): number {
-  return (room.replicas ?? room.replicasAtFirst).get(replicaOf) ?? 0;
+export function countReplicas(room: Room, replicaOf: string): number {
+  return (room.replicas ?? room.initialReplicas).get(replicaOf) ?? 0;
 }
 
-export function clear(room: Room): void {
-  room.now = room.atFirst;
+export function resetRoom(room: Room): void {
+  room.now = room.initial;
   room.replicas = null;
 }
 
-export function take(room: Room, needs: Amounts, replicaOf: string | undefined): void {
+export function allocate(room: Room, needs: Amounts, replicaOf: string | undefined): void {
   room.now = {
     milliCpu: room.now.milliCpu - needs.milliCpu,
     memoryMb: room.now.memoryMb - needs.memoryMb,
     vramMb: room.now.vramMb - needs.vramMb,
   };
   if (replicaOf === undefined) return;
-  room.replicas ??= new Map(room.replicasAtFirst);
-  room.replicas.set(replicaOf, replicasIn(room, replicaOf) + 1);
+  room.replicas ??= new Map(room.initialReplicas);
+  room.replicas.set(replicaOf, countReplicas(room, replicaOf) + 1);
 }
 
 /** @returns 0 to 1: the free share of CPU or memory, whichever is scarcer, after `needs` are taken too */

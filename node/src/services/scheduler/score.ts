@@ -1,6 +1,6 @@
 /** Scores a worker for a job among those able to do it: four merits, each from 0 to 1, and their weights. */
 
-import { type Amounts, freeShare, type Room, replicasIn } from "./room.ts";
+import { type Amounts, countReplicas, freeShare, type Room } from "./room.ts";
 import type { Job, Weights, Worker } from "./types.ts";
 
 export type Host = {
@@ -12,19 +12,21 @@ export type Host = {
 };
 
 /** The latency in milliseconds that halves a worker's merit. It also stands for an unknown one. */
-const usualLatencyMs = 100;
+const referenceLatencyMs = 100;
 
 /** @param workers the workers whose prices are compared */
-export function meritsOf(workers: readonly Worker[]): (worker: Worker) => Host["merits"] {
+export function createMeritCalculator(
+  workers: readonly Worker[],
+): (worker: Worker) => Host["merits"] {
   const prices = workers.flatMap(({ price }) => (price > 0 ? [price] : [])).sort((a, b) => a - b);
   // The median, so that one absurd price does not make all others look equal.
-  const usual = prices[Math.floor(prices.length / 2)] ?? 1;
+  const median = prices[Math.floor(prices.length / 2)] ?? 1;
   const highest = prices.at(-1) ?? 1;
   return ({ latencyMs, verified, reputation, price }) => ({
-    latency: 1 / (1 + (latencyMs ?? usualLatencyMs) / usualLatencyMs),
+    latency: 1 / (1 + (latencyMs ?? referenceLatencyMs) / referenceLatencyMs),
     // Reputation alone never reaches the trust with which a verified worker begins.
     trust: ((verified ? 1 : 0) + reputation / 1000) / 2,
-    cost: 1 / (1 + (price > 0 ? price : highest) / usual),
+    cost: 1 / (1 + (price > 0 ? price : highest) / median),
   });
 }
 
@@ -34,21 +36,23 @@ export function loadMerit({ own, group }: Host, needs: Amounts): number {
 }
 
 /** @returns -1 to 1 */
-export function scoreOf(host: Host, needs: Amounts, weights: Weights): number {
+export function computeScore(host: Host, needs: Amounts, weights: Weights): number {
   const { latency, trust, cost } = host.merits;
   const sum =
     weights.latency * latency +
     weights.load * loadMerit(host, needs) +
     weights.trust * trust +
     weights.cost * cost;
-  return sum / weightOf(weights);
+  return sum / totalWeight(weights);
 }
 
-function weightOf({ latency, load, trust, cost }: Weights): number {
+function totalWeight({ latency, load, trust, cost }: Weights): number {
   return Math.abs(latency) + Math.abs(load) + Math.abs(trust) + Math.abs(cost) || 1;
 }
 
 /** Counts replicas of the same thing: those in the group once, and those at the worker itself twice. */
-export function togetherness({ own, group }: Host, { replicaOf }: Job): number {
-  return replicaOf === undefined ? 0 : replicasIn(own, replicaOf) + replicasIn(group, replicaOf);
+export function colocationPenalty({ own, group }: Host, { replicaOf }: Job): number {
+  return replicaOf === undefined
+    ? 0
+    : countReplicas(own, replicaOf) + countReplicas(group, replicaOf);
 }

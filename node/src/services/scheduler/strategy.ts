@@ -13,11 +13,11 @@ export const strategies = value(choices, { key: "dstack-cluster/jobs/strategies"
 
 export type WithStrategies = { readonly strategies: Single<Choices> };
 
-export function choicesIn({ strategies: chosen }: WithStrategies): Choices {
+export function readStrategyChoices({ strategies: chosen }: WithStrategies): Choices {
   return chosen.get() ?? { jobs: null, containers: null };
 }
 
 /** undefined until an operator chooses one. */
-export function strategyFor(c: WithStrategies, placed: keyof Choices): Strategy | undefined {
-  return choicesIn(c)[placed] ?? undefined;
+export function findStrategy(c: WithStrategies, placed: keyof Choices): Strategy | undefined {
+  return readStrategyChoices(c)[placed] ?? undefined;
 }

@@ -10,7 +10,7 @@ import { jobs, lookup } from "../jobs/schema.ts";
 import { given, reputation, workers } from "../market/workers.ts";
 import { nonces } from "../signed.ts";
 
-export const books = {
+export const workerTables = {
   workers,
   reputation,
   given,
@@ -24,7 +24,7 @@ export const books = {
   ...clusterEventTables,
   ...onChain,
 };
-export type Books = Omit<TimerContext<typeof books, unknown>, "input">;
+export type WorkerTables = Omit<TimerContext<typeof workerTables, unknown>, "input">;
 
 export const count = z.coerce.number().int().min(0);
 export const page = { skip: count.default(0), limit: count.min(1).max(1_000).default(100) };

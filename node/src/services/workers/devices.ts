@@ -1,27 +1,33 @@
 /** Devices: workers that only work while their owners don't need them. */
 import { type Rows, type Service, z } from "../../framework/service.ts";
 import type { Worker } from "../market/workers.ts";
-import { speakerOf, spoken } from "../signed.ts";
-import { type Books, type books, page } from "./books.ts";
+import { authenticateCall, signatureFields } from "../signed.ts";
+import { page, type WorkerTables, type workerTables } from "./books.ts";
 
 const hourMs = 3_600_000;
 const open = true;
 
-type Asking = {
+type DeviceCall = {
   readonly params: { readonly address: string };
   refuse(status: number, code: string, more?: Readonly<Record<string, string>>): never;
 };
 
-/** Handles a worker's sign of life. */
-export type Beat = (
-  c: Books & Pick<Asking, "refuse"> & { readonly caller: string | null },
+/** Handles a worker's heartbeat. */
+export type HandleHeartbeat = (
+  c: WorkerTables & Pick<DeviceCall, "refuse"> & { readonly caller: string | null },
   by: string,
   free: boolean,
 ) => { readonly leaseMs: number };
 
-export const beatBody = z.strictObject({ ...spoken, free: z.boolean().default(true) });
+export const heartbeatBody = z.strictObject({
+  ...signatureFields,
+  free: z.boolean().default(true),
+});
 
-export function withDevices<Calls>(base: Service<typeof books, Calls>, beat: Beat) {
+export function withDevices<Calls>(
+  base: Service<typeof workerTables, Calls>,
+  handleHeartbeat: HandleHeartbeat,
+) {
   return base
     .query(
       "GET /api/v1/devices",
@@ -34,7 +40,7 @@ export function withDevices<Calls>(base: Service<typeof books, Calls>, beat: Bea
         [...workers.entries()]
           .filter(([, { whenIdle }]) => whenIdle)
           .slice(skip, skip + limit)
-          .map(([, worker]) => shown(given, worker)),
+          .map(([, worker]) => toDeviceView(given, worker)),
     )
     .query(
       "GET /api/v1/devices/stats/overview",
@@ -43,7 +49,7 @@ export function withDevices<Calls>(base: Service<typeof books, Calls>, beat: Bea
         const devices = [...workers.entries()].flatMap(([, device]) =>
           device.whenIdle ? device : [],
         );
-        const hours = devices.flatMap(({ address }) => hoursOf(given, address));
+        const hours = devices.flatMap(({ address }) => listHoursByDay(given, address));
         return {
           devices: devices.length,
           free: devices.filter(({ active, free }) => active && free).length,
@@ -53,26 +59,26 @@ export function withDevices<Calls>(base: Service<typeof books, Calls>, beat: Bea
       },
     )
     .query("GET /api/v1/devices/:address", { open, about: "one device" }, (c) =>
-      shown(c.given, deviceAt(c)),
+      toDeviceView(c.given, requireDevice(c)),
     )
     .command(
       "POST /api/v1/devices/:address/heartbeat",
       {
         open,
         about: "a device's heartbeat, which says whether it is free for jobs",
-        body: beatBody,
+        body: heartbeatBody,
       },
-      (c) => beat(c, ownDevice(c, speakerOf(c)).address, c.body.free),
+      (c) => handleHeartbeat(c, requireOwnDevice(c, authenticateCall(c)).address, c.body.free),
     )
     .command(
       "DELETE /api/v1/devices/:address",
       {
         open,
         about: "the owner takes the device back: it gets no jobs until it reports free again",
-        body: z.strictObject(spoken),
+        body: z.strictObject(signatureFields),
       },
       (c) => {
-        const device = ownDevice(c, speakerOf(c));
+        const device = requireOwnDevice(c, authenticateCall(c));
         // Its lease ends by itself.
         c.workers.set(device.address, { ...device, whenIdle: false, free: false });
         return { address: device.address };
@@ -82,22 +88,22 @@ export function withDevices<Calls>(base: Service<typeof books, Calls>, beat: Bea
 
 type Workers = { readonly workers: { get(address: string): Worker | undefined } };
 
-function deviceAt({ workers, params, refuse }: Workers & Asking): Worker {
+function requireDevice({ workers, params, refuse }: Workers & DeviceCall): Worker {
   const known = workers.get(params.address.toLowerCase());
   return known?.whenIdle === true ? known : refuse(404, "device.unknown");
 }
 
 /** A device can only change itself. */
-function ownDevice(c: Workers & Asking, by: string): Worker {
-  const device = deviceAt(c);
+function requireOwnDevice(c: Workers & DeviceCall, by: string): Worker {
+  const device = requireDevice(c);
   if (device.address === by) return device;
   const detail = `expected the signature of ${device.address} itself, got that of ${by}`;
   return c.refuse(403, "device.foreign", { detail });
 }
 
-function shown(given: Rows<number>, worker: Worker) {
+function toDeviceView(given: Rows<number>, worker: Worker) {
   const { address, active, free, capabilities, jobsCompleted, lastSeenMs } = worker;
-  const days = hoursOf(given, address);
+  const days = listHoursByDay(given, address);
   return {
     address,
     free: active && free,
@@ -111,9 +117,12 @@ function shown(given: Rows<number>, worker: Worker) {
 }
 
 /** Hours by day. */
-function hoursOf(given: Rows<number>, address: string): readonly (readonly [string, number])[] {
-  return [...given.entries(`${address}/`)].map(([place, ms]) => [
-    place.slice(address.length + 1),
+function listHoursByDay(
+  given: Rows<number>,
+  address: string,
+): readonly (readonly [string, number])[] {
+  return [...given.entries(`${address}/`)].map(([key, ms]) => [
+    key.slice(address.length + 1),
     ms / hourMs,
   ]);
 }

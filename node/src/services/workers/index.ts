@@ -6,30 +6,32 @@ import { service, z } from "../../framework/service.ts";
 import { isWorkload } from "../../stateMachine/etcd/rights.ts";
 import { type ChainEvent, onEvents } from "../events/handlers.ts";
 import { countUse } from "../jobs/capacity.ts";
-import { planSoon } from "../jobs/planning.ts";
-import { newsOf, part, partOf } from "../jobs/views.ts";
-import { judge } from "../market/reputation.ts";
+import { schedulePlanning } from "../jobs/planning.ts";
+import { changesOnly, historyQuery, paginate } from "../jobs/views.ts";
+import { updateReputation } from "../market/reputation.ts";
 import { amount, announced, capabilities, type Worker } from "../market/workers.ts";
-import { address, speakerOf, spoken } from "../signed.ts";
-import { type Books, books, count, page } from "./books.ts";
-import { type Beat, beatBody, withDevices } from "./devices.ts";
-import { isOnline, leaseMs, viewOf, type WorkerView } from "./view.ts";
+import { address, authenticateCall, signatureFields } from "../signed.ts";
+import { count, page, type WorkerTables, workerTables } from "./books.ts";
+import { type HandleHeartbeat, heartbeatBody, withDevices } from "./devices.ts";
+import { isOnline, leaseMs, toWorkerView, type WorkerView } from "./view.ts";
 
-const forgottenMs = 600_000;
+const deleteAfterMs = 600_000;
 /** How long a worker that registered on the chain, which costs next to nothing, may take until it is first heard. */
-const awaitedMs = 86_400_000;
+const firstHeartbeatTimeoutMs = 86_400_000;
 const open = true;
 const operator = "operator";
 const vramMb = count.default(0).describe("of the GPU's memory, in MB: 8192 for 8 GB");
 
-const base = service("workers", books);
+const base = service("workers", workerTables);
 
 /**
- * Updates whether a worker is verified. An operator's word holds for good, but a quote only until the next sign of
- * life. So a workload is no longer verified once it loses its certificate, or its place on the contract's list, or
+ * Updates whether a worker is verified. An operator's verification is permanent, but a quote only until the next heartbeat. So a workload is no longer verified once it loses its certificate, or its place on the contract's list, or
  * falls silent.
  */
-function judged(c: Books & { readonly caller: string | null }, worker: Worker): Worker {
+function updateVerification(
+  c: WorkerTables & { readonly caller: string | null },
+  worker: Worker,
+): Worker {
   const { address, verifiedBy } = worker;
   if (verifiedBy === operator) return worker;
   if (c.cluster.members.includes(address)) return verified(c, worker, "member");
@@ -38,22 +40,22 @@ function judged(c: Books & { readonly caller: string | null }, worker: Worker): 
 }
 
 /** One timer is set for each active worker. */
-const leave = base.timer("leave", z.object({ address }), (c) => {
+const leaseTimer = base.timer("leave", z.object({ address }), (c) => {
   const worker = c.workers.get(c.input.address);
   if (worker === undefined) return;
   const endsMs = worker.lastSeenMs + leaseMs;
-  if (c.now < endsMs) c.at(endsMs, leave, c.input);
+  if (c.now < endsMs) c.at(endsMs, leaseTimer, c.input);
   else {
     const isVerified = worker.verifiedBy === operator;
     c.workers.set(worker.address, { ...worker, active: false, verified: isVerified });
-    if (isNew(c, worker)) c.at(worker.lastSeenMs + forgottenMs, forget, c.input);
+    if (isNew(c, worker)) c.at(worker.lastSeenMs + deleteAfterMs, deleteTimer, c.input);
   }
 });
 
 /** Creating keys costs nothing, so workers that never did anything must not fill the store. */
-const forget = base.timer("forget", z.object({ address }), (c) => {
+const deleteTimer = base.timer("forget", z.object({ address }), (c) => {
   const worker = c.workers.get(c.input.address);
-  const isBack = worker !== undefined && c.now < worker.lastSeenMs + forgottenMs;
+  const isBack = worker !== undefined && c.now < worker.lastSeenMs + deleteAfterMs;
   if (worker === undefined || isBack || !isNew(c, worker)) return;
   for (const rows of [c.given, c.reputation]) {
     for (const [id] of rows.entries(`${worker.address}/`)) rows.delete(id);
@@ -63,32 +65,35 @@ const forget = base.timer("forget", z.object({ address }), (c) => {
 });
 
 /** Whether nobody verified it, and it never had a job. */
-function isNew({ lookup }: Books, { address, verifiedBy }: Worker): boolean {
+function isNew({ lookup }: WorkerTables, { address, verifiedBy }: Worker): boolean {
   return verifiedBy === null && lookup.entries(`worker/${address}/`).next().done === true;
 }
 
-function seen(c: Books, worker: Worker): Worker {
+function markPresent(c: WorkerTables, worker: Worker): Worker {
   if (!worker.active) {
-    c.at(c.now + leaseMs, leave, { address: worker.address });
-    planSoon(c);
+    c.at(c.now + leaseMs, leaseTimer, { address: worker.address });
+    schedulePlanning(c);
   }
   const before = c.workers.get(worker.address) ?? worker;
-  countGiven(c, before);
+  countDeviceTime(c, before);
   countUse(c, before);
   const present = { ...worker, active: true, lastSeenMs: c.now };
   c.workers.set(worker.address, present);
   return present;
 }
 
-/** Counts the time since the device's last sign of life. Time after its final one does not count. */
-function countGiven(c: Books, { address, whenIdle, active, free, lastSeenMs }: Worker): void {
+/** Counts the time since the device's last heartbeat. Time after its final one does not count. */
+function countDeviceTime(
+  c: WorkerTables,
+  { address, whenIdle, active, free, lastSeenMs }: Worker,
+): void {
   if (!whenIdle || !active || !free) return;
   const day = `${address}/${new Date(c.now).toISOString().slice(0, 10)}`;
   c.given.set(day, (c.given.get(day) ?? 0) + c.now - lastSeenMs);
 }
 
 /** Registering on the chain lists a worker, even if that is reverted. It is present once it is heard. */
-function onJobBook(c: Books, { name, state, args, nth }: ChainEvent): void {
+function onJobBook(c: WorkerTables, { name, state, args, nth }: ChainEvent): void {
   if (name !== "WorkerRegistered" || state !== "confirmed") return;
   const read = announced.safeParse(args);
   if (!read.success) {
@@ -96,42 +101,44 @@ function onJobBook(c: Books, { name, state, args, nth }: ChainEvent): void {
     return;
   }
   const { worker, ...fields } = read.data;
-  if (!c.workers.has(worker)) c.at(c.now + awaitedMs, forget, { address: worker });
-  c.workers.set(worker, registered(c, worker, fields));
+  if (!c.workers.has(worker))
+    c.at(c.now + firstHeartbeatTimeoutMs, deleteTimer, { address: worker });
+  c.workers.set(worker, applyRegistration(c, worker, fields));
 }
 
 onEvents(base, "jobbook", (event, c) => onJobBook(c, event), { forgets: true });
 
 /** @param fields the worker's own description @returns the worker, which the caller has to write */
-function registered(
-  c: Books,
+function applyRegistration(
+  c: WorkerTables,
   by: string,
   fields: Pick<Worker, "capabilities" | "contact">,
 ): Worker {
   // Jobs use the chain's time, and from now on somebody may do some.
   if (c.chainWanted.get() !== true) c.chainWanted.set(true);
-  planSoon(c);
+  schedulePlanning(c);
   const known =
-    c.workers.get(by) ?? judge(c, newcomer(c, by, fields.capabilities), { reason: "registered" });
+    c.workers.get(by) ??
+    updateReputation(c, createWorker(c, by, fields.capabilities), { reason: "registered" });
   return { ...known, ...fields, kind: c.cluster.members.includes(by) ? "member" : "external" };
 }
 
-const beat: Beat = (c, by, free) => {
+const handleHeartbeat: HandleHeartbeat = (c, by, free) => {
   const detail = `${by} has not registered: expected POST /api/v1/workers/register first`;
   const known = c.workers.get(by) ?? c.refuse(404, "worker.unknown", { worker: by, detail });
-  if (free && !known.free) planSoon(c);
-  seen(c, judged(c, { ...known, free }));
+  if (free && !known.free) schedulePlanning(c);
+  markPresent(c, updateVerification(c, { ...known, free }));
   return { leaseMs };
 };
 
-export const workers = withDevices(base, beat)
+export const workers = withDevices(base, handleHeartbeat)
   .command(
     "POST /api/v1/workers/register",
     {
       open,
       about: "registers a worker, or updates its capabilities",
       body: z.strictObject({
-        ...spoken,
+        ...signatureFields,
         capabilities,
         contact: z.string().max(256).optional(),
         whenIdle: z.boolean().default(false),
@@ -140,8 +147,11 @@ export const workers = withDevices(base, beat)
     },
     (c) => {
       const { capabilities, contact = null, whenIdle, minReward } = c.body;
-      const worker = registered(c, speakerOf(c), { capabilities, contact });
-      return seen(c, judged(c, { ...worker, whenIdle, free: !whenIdle, minReward }));
+      const worker = applyRegistration(c, authenticateCall(c), { capabilities, contact });
+      return markPresent(
+        c,
+        updateVerification(c, { ...worker, whenIdle, free: !whenIdle, minReward }),
+      );
     },
   )
   .command(
@@ -149,9 +159,9 @@ export const workers = withDevices(base, beat)
     {
       open,
       about: "a worker's heartbeat; a device adds whether it is free for jobs",
-      body: beatBody,
+      body: heartbeatBody,
     },
-    (c) => beat(c, speakerOf(c), c.body.free),
+    (c) => handleHeartbeat(c, authenticateCall(c), c.body.free),
   )
   .query(
     "GET /api/v1/workers",
@@ -185,12 +195,12 @@ export const workers = withDevices(base, beat)
       for (const worker of found.slice(skip, skip + limit)) {
         // Each view reads all jobs of its worker.
         if (views.length > 0) yield;
-        views.push(viewOf(c, worker));
+        views.push(toWorkerView(c, worker));
       }
       return views;
     },
   )
-  .watch("GET /api/v1/workers/live", ({ workers }) => newsOf(workers), {
+  .watch("GET /api/v1/workers/live", ({ workers }) => changesOnly(workers), {
     open,
     about: "a stream of all changes of workers from now on",
   })
@@ -199,8 +209,8 @@ export const workers = withDevices(base, beat)
     { open, about: "the number of workers, and their reputations" },
     ({ workers }) => {
       const all = [...workers.entries()].map(([, worker]) => worker);
-      const sum = (amountOf: (worker: Worker) => number) =>
-        all.reduce((total, worker) => total + amountOf(worker), 0);
+      const sum = (select: (worker: Worker) => number) =>
+        all.reduce((total, worker) => total + select(worker), 0);
       return {
         workers: all.length,
         active: sum(({ active }) => Number(active)),
@@ -214,35 +224,41 @@ export const workers = withDevices(base, beat)
     },
   )
   .query("GET /api/v1/workers/:address", { open, about: "one worker" }, (c) => {
-    return viewOf(
+    return toWorkerView(
       c,
       c.workers.get(c.params.address.toLowerCase()) ?? c.refuse(404, "worker.unknown"),
     );
   })
   .query(
     "GET /api/v1/workers/:address/reputation-history",
-    { open, about: "every change of its reputation: their sum is the score", query: part },
+    { open, about: "every change of its reputation: their sum is the score", query: historyQuery },
     ({ reputation, params, query }) =>
-      partOf([...reputation.entries(`${params.address.toLowerCase()}/`)], query).map(
+      paginate([...reputation.entries(`${params.address.toLowerCase()}/`)], query).map(
         ([, row]) => row,
       ),
   )
   .command("POST /api/v1/workers/:address/verify", { about: "marks a worker as verified" }, (c) => {
     const known = c.workers.get(c.params.address.toLowerCase());
-    planSoon(c);
+    schedulePlanning(c);
     const worker = verified(c, known ?? c.refuse(404, "worker.unknown"), operator);
     c.workers.set(worker.address, worker);
     return worker;
   });
 
 /** This raises its reputation only once. Otherwise a worker could improve it by falling silent and coming back. */
-function verified(c: Books, worker: Worker, verifiedBy: string): Worker {
+function verified(c: WorkerTables, worker: Worker, verifiedBy: string): Worker {
   const verified = { ...worker, verified: true, verifiedBy };
-  return worker.verifiedBy === null ? judge(c, verified, { reason: "verified" }) : verified;
+  return worker.verifiedBy === null
+    ? updateReputation(c, verified, { reason: "verified" })
+    : verified;
 }
 
 /** A new worker without any history. All of its score comes from its history. */
-function newcomer({ now }: Books, by: string, capabilities: Worker["capabilities"]): Worker {
+function createWorker(
+  { now }: WorkerTables,
+  by: string,
+  capabilities: Worker["capabilities"],
+): Worker {
   return {
     address: by,
     kind: "external",

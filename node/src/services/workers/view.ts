@@ -3,14 +3,14 @@ import type { Rows } from "../../framework/service.ts";
 import type { Job } from "../jobs/schema.ts";
 import type { Worker } from "../market/workers.ts";
 
-/** How long a sign of life counts. */
+/** How long a heartbeat counts. */
 export const leaseMs = 30_000;
 
 type Tables = { readonly jobs: Rows<Job>; readonly lookup: Rows<string>; readonly now: number };
 
-export type WorkerView = ReturnType<typeof viewOf>;
+export type WorkerView = ReturnType<typeof toWorkerView>;
 
-export function viewOf({ jobs, lookup, now }: Tables, worker: Worker) {
+export function toWorkerView({ jobs, lookup, now }: Tables, worker: Worker) {
   const taken = { jobs: 0, cpu: 0, memoryMb: 0 };
   for (const [, id] of lookup.entries(`held/${worker.address}/`)) {
     const { cpu = 0, memoryMb = 0 } = jobs.get(id)?.requirements ?? {};
@@ -29,7 +29,7 @@ export function viewOf({ jobs, lookup, now }: Tables, worker: Worker) {
   };
 }
 
-/** A first registration on the chain is a sign of life here, though the worker gets no jobs until it is heard. */
+/** A first registration on the chain is a heartbeat here, though the worker gets no jobs until it is heard. */
 export function isOnline({ active, lastSeenMs }: Worker, now: number): boolean {
   return active || now < lastSeenMs + leaseMs;
 }

@@ -1,20 +1,20 @@
 /**
- * Provides collateral: from memory, from the disk, and from the PCCS while that answers.
+ * Provides collateral: from memory, from the disk, and from the PCCS while it is reachable.
  *
  * Safety assumes: nothing of PCCS, network or disk. Collateral is refused if it is not signed, is for other platforms,
  * or was signed before the present one. Signed collateral is used until it expires, and during a grace period after
  * that only if there is no newer one. A host that cuts off its node can hide a revocation for that long, and no longer.
- * Liveness assumes: the PCCS answers now and then, at least once in that time.
+ * Liveness assumes: the PCCS responds now and then, at least once in that time.
  */
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { makeFolder } from "../../folder.ts";
 import type { Log } from "../../runtime/ports.ts";
 import type { Certificate } from "../quote/certificates.ts";
-import { type Model, nameOfModel } from "../quote/pck.ts";
+import { formatModel, type Model } from "../quote/pck.ts";
 import { QuoteError, unverifiable } from "../quote/quote.ts";
 import { type Collateral, collateralSchema, expectCollateralFor } from "./collateral.ts";
-import { type KnownCollateral, knownCollateral, newestFor } from "./knownCollateral.ts";
+import { combineNewest, type KnownCollateral, knownCollateral } from "./knownCollateral.ts";
 import { fetchCollateral } from "./pccs.ts";
 
 export type UsableCollateral = KnownCollateral & {
@@ -47,8 +47,8 @@ export type CollateralStoreOptions = {
   readonly fetchMsMax?: number;
 };
 
-type Shelf = {
-  kept: KnownCollateral | null;
+type CacheEntry = {
+  cached: KnownCollateral | null;
   triedMs: number;
   /** The error of the last attempt. */
   failure: string | null;
@@ -60,100 +60,101 @@ type Shelf = {
 const retryAfterMsMin = 1_000;
 const retryAfterMsMax = 30_000;
 /** A homogeneous cluster needs only one, and there are few certified models. */
-const shelvesMax = 64;
+const entriesMax = 64;
 
 export function createCollateralStore(options: CollateralStoreOptions): CollateralStore {
   const { root, graceMs, refreshAfterMs, log } = options;
   const { clockMs = () => performance.now(), fetchMsMax = 8_000 } = options;
   const disk = createDisk(options);
-  const shelfOf = createShelves();
+  const getEntry = createCache();
   let hasFetched = false;
 
-  async function usable(wanted: Model, nowMs: number): Promise<UsableCollateral> {
+  async function usable(platform: Model, nowMs: number): Promise<UsableCollateral> {
     // The caller may pass everything known about a platform, but only its model must appear in the log.
-    const model: Model = { fmspc: wanted.fmspc, authority: wanted.authority };
-    const shelf = shelfOf(model);
-    const isNew = shelf.triedMs === Number.NEGATIVE_INFINITY;
-    const isOver = shelf.kept === null || nowMs > shelf.kept.checked.validToMs;
-    const waitMs = Math.min(retryAfterMsMin * 2 ** (shelf.failures - 1), retryAfterMsMax);
-    const dueMs = shelf.failures > 0 || isOver ? waitMs : refreshAfterMs;
-    if (clockMs() - shelf.triedMs >= dueMs) shelf.attempt ??= attempt(model, shelf);
+    const model: Model = { fmspc: platform.fmspc, authority: platform.authority };
+    const entry = getEntry(model);
+    const isNew = entry.triedMs === Number.NEGATIVE_INFINITY;
+    const isExpired = entry.cached === null || nowMs > entry.cached.checked.validToMs;
+    const waitMs = Math.min(retryAfterMsMin * 2 ** (entry.failures - 1), retryAfterMsMax);
+    const dueMs = entry.failures > 0 || isExpired ? waitMs : refreshAfterMs;
+    if (clockMs() - entry.triedMs >= dueMs) entry.attempt ??= attempt(model, entry);
     // If this process fetched the present collateral itself, do not wait for the update.
-    if (isNew || isOver) await shelf.attempt;
-    const usable = chosen(shelf, model, { nowMs, graceMs });
+    if (isNew || isExpired) await entry.attempt;
+    const usable = selectUsable(entry, model, { nowMs, graceMs });
     if (usable.atMs < nowMs)
-      log.warn({ ...model, failure: shelf.failure }, "old collateral is used");
+      log.warn({ ...model, failure: entry.failure }, "old collateral is used");
     return usable;
   }
 
-  async function attempt(model: Model, shelf: Shelf): Promise<void> {
-    if (shelf.kept === null) shelf.kept = await disk.load(model);
+  async function attempt(model: Model, entry: CacheEntry): Promise<void> {
+    if (entry.cached === null) entry.cached = await disk.load(model);
     try {
       const { pccsUrl: url, pccsCertificate: certificate = null } = options;
       const source = { url, certificate, timeoutMs: fetchMsMax, root };
-      const fetched = knownFor(model, await fetchCollateral(model, source), root);
-      if (shelf.failure !== null) log.info({ ...model }, "the PCCS answers again");
+      const fetched = checkForModel(model, await fetchCollateral(model, source), root);
+      if (entry.failure !== null) log.info({ ...model }, "the PCCS is reachable again");
       hasFetched = true;
-      shelf.failure = null;
-      shelf.failures = 0;
+      entry.failure = null;
+      entry.failures = 0;
       // A PCCS that has lost data, or lies, must not undo known revocations.
-      const known = shelf.kept === null ? [fetched] : [shelf.kept, fetched];
-      const newest = newestFor(model, known) ?? fetched.collateral;
-      shelf.kept = knownFor(model, newest, root);
+      const known = entry.cached === null ? [fetched] : [entry.cached, fetched];
+      const newest = combineNewest(model, known) ?? fetched.collateral;
+      entry.cached = checkForModel(model, newest, root);
       await disk.save(model, newest);
     } catch (error) {
-      const reason = reasonOf(error);
-      if (shelf.failure !== reason) log.warn({ ...model, reason }, "collateral could not be had");
-      shelf.failure = reason;
-      shelf.failures += 1;
+      const reason = describeError(error);
+      if (entry.failure !== reason)
+        log.warn({ ...model, reason }, "collateral could not be fetched");
+      entry.failure = reason;
+      entry.failures += 1;
     } finally {
-      shelf.triedMs = clockMs();
-      shelf.attempt = null;
-      // A stranger's quote may name a model that the PCCS rightly does not know.
-      if (shelf.kept !== null || !hasFetched) options.onAttempt?.(shelf.failure);
+      entry.triedMs = clockMs();
+      entry.attempt = null;
+      // An unknown peer's quote may name a model that the PCCS rightly does not know.
+      if (entry.cached !== null || !hasFetched) options.onAttempt?.(entry.failure);
     }
   }
 
   return { usable };
 }
 
-function createShelves(): (model: Model) => Shelf {
-  const shelves = new Map<string, Shelf>();
+function createCache(): (model: Model) => CacheEntry {
+  const entries = new Map<string, CacheEntry>();
   return (model) => {
-    const name = nameOfModel(model);
-    const known = shelves.get(name);
+    const name = formatModel(model);
+    const known = entries.get(name);
     if (known !== undefined) return known;
-    const oldest = shelves.keys().next();
-    if (shelves.size >= shelvesMax && oldest.done !== true) shelves.delete(oldest.value);
+    const oldest = entries.keys().next();
+    if (entries.size >= entriesMax && oldest.done !== true) entries.delete(oldest.value);
     const triedMs = Number.NEGATIVE_INFINITY;
-    const shelf: Shelf = { kept: null, triedMs, failure: null, failures: 0, attempt: null };
-    shelves.set(name, shelf);
-    return shelf;
+    const entry: CacheEntry = { cached: null, triedMs, failure: null, failures: 0, attempt: null };
+    entries.set(name, entry);
+    return entry;
   };
 }
 
 /** @throws QuoteError quote.unverifiable */
-function knownFor(model: Model, collateral: Collateral, root: Certificate): KnownCollateral {
+function checkForModel(model: Model, collateral: Collateral, root: Certificate): KnownCollateral {
   const known = knownCollateral(collateral, root);
   expectCollateralFor(known.checked, model);
   return known;
 }
 
 /** @throws QuoteError quote.unverifiable when there is no usable collateral */
-function chosen(
-  { kept, failure }: Shelf,
+function selectUsable(
+  { cached, failure }: CacheEntry,
   model: Model,
   { nowMs, graceMs }: { readonly nowMs: number; readonly graceMs: number },
 ): UsableCollateral {
-  if (kept === null) {
-    throw unverifiable(`there is no collateral for ${nameOfModel(model)}: ${failure}`);
+  if (cached === null) {
+    throw unverifiable(`there is no collateral for ${formatModel(model)}: ${failure}`);
   }
-  const { validToMs } = kept.checked;
-  if (nowMs <= validToMs) return { ...kept, atMs: nowMs };
-  if (nowMs <= validToMs + graceMs) return { ...kept, atMs: validToMs };
+  const { validToMs } = cached.checked;
+  if (nowMs <= validToMs) return { ...cached, atMs: nowMs };
+  if (nowMs <= validToMs + graceMs) return { ...cached, atMs: validToMs };
   const endedAt = new Date(validToMs).toISOString();
   const why = failure ?? "the PCCS has none that is newer";
-  throw unverifiable(`the collateral for ${nameOfModel(model)} ended at ${endedAt}: ${why}`);
+  throw unverifiable(`the collateral for ${formatModel(model)} ended at ${endedAt}: ${why}`);
 }
 
 type Disk = {
@@ -163,32 +164,36 @@ type Disk = {
 
 /** Only a cache: its content is signed, and anything missing is fetched again. */
 function createDisk({ directory, root, log }: CollateralStoreOptions): Disk {
-  const fileOf = (model: Model): string => join(directory, `${nameOfModel(model)}.json`);
+  const getPath = (model: Model): string => join(directory, `${formatModel(model)}.json`);
   return {
     load: async (model) => {
       try {
-        const text = await readFile(fileOf(model), "utf8");
-        return knownFor(model, collateralSchema.parse(JSON.parse(text)), root);
+        const text = await readFile(getPath(model), "utf8");
+        return checkForModel(model, collateralSchema.parse(JSON.parse(text)), root);
       } catch (error) {
         const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
-        if (!isAbsent) log.warn({ ...model, reason: reasonOf(error) }, "kept collateral is no use");
+        if (!isAbsent)
+          log.warn(
+            { ...model, reason: describeError(error) },
+            "the collateral on disk is unusable",
+          );
         return null;
       }
     },
     save: async (model, collateral) => {
       try {
-        const file = fileOf(model);
+        const file = getPath(model);
         await makeFolder(directory);
         await writeFile(`${file}.new`, JSON.stringify(collateral));
         await rename(`${file}.new`, file);
       } catch (error) {
-        log.warn({ reason: reasonOf(error) }, "collateral could not be kept on disk");
+        log.warn({ reason: describeError(error) }, "collateral could not be kept on disk");
       }
     },
   };
 }
 
-function reasonOf(error: unknown): string {
+function describeError(error: unknown): string {
   if (error instanceof QuoteError && error.fault.code === "quote.unverifiable") {
     return error.fault.reason;
   }

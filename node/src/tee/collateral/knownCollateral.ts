@@ -20,7 +20,7 @@ export function knownCollateral(collateral: Collateral, root: Certificate): Know
  * @param known for any models, below one root
  * @returns null when nothing in it is for that model, or for platforms of that authority
  */
-export function newestFor(
+export function combineNewest(
   { fmspc, authority }: Model,
   known: readonly KnownCollateral[],
 ): Collateral | null {
@@ -46,11 +46,11 @@ export function newestFor(
 function newest(
   part: keyof CheckedCollateral["issuedMs"],
   known: readonly KnownCollateral[],
-  isMeant: (checked: CheckedCollateral) => boolean = () => true,
+  matches: (checked: CheckedCollateral) => boolean = () => true,
 ): Collateral | null {
   const issued = ({ checked }: KnownCollateral): number => checked.issuedMs[part];
   const found = known
-    .filter(({ checked }) => isMeant(checked))
+    .filter(({ checked }) => matches(checked))
     .reduce<KnownCollateral | null>(
       (best, one) => (best === null || issued(one) >= issued(best) ? one : best),
       null,

@@ -1,16 +1,17 @@
 /**
- * This process's enclave: its identity and wallet from dstack, and quotes.
+ * This process's enclave: its identity, the key derivation of its wallet, and quotes, all through dstack's guest agent.
+ * `readEnclave` derives the wallet; keyProof.ts has the derivation path and its proof.
  *
- * Safety assumes: the socket is the guest agent's own, as it is inside a CVM.
- * Liveness assumes: the guest agent answers sooner or later. Until then `openEnclave` waits.
+ * Safety assumes: the socket is the guest agent's own, as it is inside a CVM. Liveness assumes: the guest agent
+ * responds sooner or later. Until then `openEnclave` waits.
  */
 import type { MemberId } from "../../consensus/state/ids.ts";
 import type { KeyProof, Wallet } from "../../runtime/attestation.ts";
 import { retry } from "../../runtime/lib/retry.ts";
 import type { Log } from "../../runtime/ports.ts";
-import { EnclaveError, proveKey, walletKeyOf } from "../keyProof.ts";
-import { type Agent, guestAgent, type Quoted } from "./agent.ts";
-import { walletOf } from "./wallet.ts";
+import { EnclaveError, getWalletDerivation, proveKey } from "../keyProof.ts";
+import { type Agent, createGuestAgent, type Quoted } from "./agent.ts";
+import { createWallet } from "./wallet.ts";
 
 export type Enclave = {
   /** 20 bytes, lower-case hex. */
@@ -39,11 +40,10 @@ export type Enclave = {
 };
 
 /**
- * Reads identity and wallet from the guest agent, and retries until it answers.
+ * Reads identity and wallet from the guest agent, and retries until it responds.
  *
  * @param options.endpoint a socket's path or an http URL; undefined for dstack's default socket
- * @param options.walletSecret 32 bytes, hex; null if every instance of
- * the app may derive this wallet
+ * @param options.walletSecret 32 bytes, hex; null if every instance of the app may derive this wallet
  * @param options.onWaiting called after every failed attempt with what the node waits for
  * @throws the signal's reason, once it is aborted
  */
@@ -55,7 +55,7 @@ export async function openEnclave(options: {
   readonly signal?: AbortSignal;
 }): Promise<Enclave> {
   const { endpoint, walletSecret = null, log, onWaiting, signal } = options;
-  const agent = guestAgent(endpoint);
+  const agent = createGuestAgent(endpoint);
   let lastReason = "";
   const enclave = await retry(() => readEnclave(agent, walletSecret), {
     signal,
@@ -69,18 +69,18 @@ export async function openEnclave(options: {
   });
   const { instanceId, appId, composeHash, wallet, kmsRoot } = enclave;
   const identity = { instanceId, appId, composeHash, wallet: wallet.address, kmsRoot };
-  log.info(identity, "the guest agent told who this node is");
+  log.info(identity, "the guest agent reported this node's identity");
   return enclave;
 }
 
 async function readEnclave(agent: Agent, secret: string | null): Promise<Enclave> {
   const info = await agent.info();
-  const { path, purpose } = walletKeyOf(info.instanceId, secret);
-  const answer = await agent.key(path, purpose);
-  const { proof, kmsRoot } = proveKey(answer, purpose, info.appId);
+  const { path, purpose } = getWalletDerivation(info.instanceId, secret);
+  const derived = await agent.key(path, purpose);
+  const { proof, kmsRoot } = proveKey(derived, purpose, info.appId);
   return {
     ...info,
-    wallet: walletOf(answer.key),
+    wallet: createWallet(derived.key),
     keyProof: proof,
     kmsRoot,
     quote: (reportData) => agent.quote(reportData),

@@ -6,11 +6,11 @@ import type { ProveBoot, QuoteFault, VerifyBoot } from "../../runtime/attestatio
 import type { Log } from "../../runtime/ports.ts";
 import { QuoteError } from "../quote/quote.ts";
 
-export type OwnProof = {
+export type OwnProofOptions = {
   readonly prove: ProveBoot;
   readonly verify: VerifyBoot;
   /** Called after each verification with the problem, or null if there is none. */
-  readonly tell: (problem: string | null) => void;
+  readonly onResult: (problem: string | null) => void;
   readonly log: Log;
   readonly everyMs: number;
   readonly signal: AbortSignal;
@@ -20,14 +20,14 @@ export type OwnProof = {
  * Repeats until the signal aborts, because the contract's lists change, and
  * collateral may become available again.
  */
-export async function watchOwnProof(own: OwnProof): Promise<void> {
-  const { log, everyMs, signal } = own;
+export async function watchOwnProof(options: OwnProofOptions): Promise<void> {
+  const { log, everyMs, signal } = options;
   let lastReason: string | null = "";
   while (!signal.aborted) {
-    const { problem, fault } = await judge(own);
+    const { problem, fault } = await verifyOwnProof(options);
     // A stop ends the verification, which says nothing about the proof.
     if (signal.aborted) return;
-    own.tell(problem);
+    options.onResult(problem);
     if (problem === null && lastReason !== null) log.info({}, "this boot's own proof is accepted");
     if (problem !== null && problem !== lastReason) log.error({ fault }, `own proof ${problem}`);
     lastReason = problem;
@@ -35,7 +35,7 @@ export async function watchOwnProof(own: OwnProof): Promise<void> {
   }
 }
 
-async function judge({ prove, verify }: OwnProof): Promise<{
+async function verifyOwnProof({ prove, verify }: OwnProofOptions): Promise<{
   readonly problem: string | null;
   readonly fault: unknown;
 }> {
@@ -47,14 +47,14 @@ async function judge({ prove, verify }: OwnProof): Promise<{
     if (!(error instanceof QuoteError))
       return { problem: `not judged: ${message}`, fault: message };
     const { fault } = error;
-    if (isForWhatItIs(fault)) return { problem: `refused: ${message}`, fault };
+    if (isPermanent(fault)) return { problem: `refused: ${message}`, fault };
     const reason = fault.code === "quote.unverifiable" ? fault.reason : message;
     return { problem: `not judged: ${reason}`, fault };
   }
 }
 
 /** Whether a fault is about the boot itself. The others may be gone the next time. */
-function isForWhatItIs({ code }: QuoteFault): boolean {
+function isPermanent({ code }: QuoteFault): boolean {
   switch (code) {
     case "quote.malformed":
     case "quote.reportDataMismatch":

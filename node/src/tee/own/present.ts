@@ -38,19 +38,19 @@ export function createPresenter(
     const reportData = bootReportData({ ...preimage, blockNumber: BigInt(blockNumber) });
     if (nonce !== null) reportData.set(hexToBytes(nonce), 32);
     const fresh = nonce === null ? {} : await enclave.quote(reportData);
-    const shown: BootProof = { ...proof, ...fresh };
+    const presented: BootProof = { ...proof, ...fresh };
     return {
-      ...shown,
+      ...presented,
       reportData: bytesToHex(reportData),
       preimage,
-      collateral: await collateralOf(shown, options),
+      collateral: await findCollateral(presented, options),
       checkpoints: ownCheckpoints(),
     };
   };
 }
 
 /** null if this node has no collateral for the quote. The verifier must then get its own. */
-async function collateralOf(
+async function findCollateral(
   { quote }: BootProof,
   { collateralFor }: PresenterOptions,
 ): Promise<Collateral | null> {

@@ -4,7 +4,7 @@ import type { BootKey } from "../../consensus/state/ids.ts";
 import { ClusterError } from "../../errors.ts";
 import type { BootProof, ProveBoot } from "../../runtime/attestation.ts";
 import type { Log } from "../../runtime/ports.ts";
-import { type Blocks, blockToName } from "../freshness.ts";
+import { type Blocks, selectProofBlock } from "../freshness.ts";
 import { bootHash, bootReportData } from "../reportData.ts";
 import type { Enclave } from "./enclave.ts";
 import { personalHash } from "./wallet.ts";
@@ -26,44 +26,44 @@ export type BootProver = Blocks & {
  */
 const recheckAfterMs = 60_000;
 /** A peer that always refuses this boot must not keep the host busy making quotes. */
-const doubtAgainAfterMs = 10_000;
+const renewOnRefusalEveryMs = 10_000;
 
-type Held = { readonly proof: BootProof; readonly madeMs: number; checkedMs: number };
+type CachedProof = { readonly proof: BootProof; readonly createdMs: number; checkedMs: number };
 
 /**
  * One proof serves all peers until it is `renewAfterMs` old (default 5 minutes). Whether its block is still on the
  * chain is checked in the background, so a call waits for chain and quote only when there is no fresh proof. If a peer
  * refused the proof, it may have been too old, so a new one is made at once, also in the background. While the chain or
- * guest agent is away, the last proof is returned.
+ * guest agent is unreachable, the last proof is returned.
  *
  * @throws EnclaveError, ChainError while there is no proof at all
  */
 export function createBootProver(prover: BootProver): ProveBoot {
   const { renewAfterMs = 300_000, nowMs = () => performance.now(), log } = prover;
-  let held: Held | null = null;
+  let cached: CachedProof | null = null;
   let renewal: Promise<BootProof> | null = null;
-  let doubtedMs = Number.NEGATIVE_INFINITY;
+  let refusedMs = Number.NEGATIVE_INFINITY;
 
   async function proveBoot(wasRefused = false): Promise<BootProof> {
-    if (held === null) return await renew();
-    if (nowMs() - held.madeMs >= renewAfterMs) {
-      const { proof } = held;
+    if (cached === null) return await renew();
+    if (nowMs() - cached.createdMs >= renewAfterMs) {
+      const { proof } = cached;
       return await renew().catch((error: unknown) => {
         logFailure(error);
         return proof;
       });
     }
-    if (wasRefused && nowMs() - doubtedMs >= doubtAgainAfterMs) {
-      doubtedMs = nowMs();
+    if (wasRefused && nowMs() - refusedMs >= renewOnRefusalEveryMs) {
+      refusedMs = nowMs();
       renew().catch(logFailure);
-    } else if (nowMs() - held.checkedMs >= recheckAfterMs) recheck(held);
-    return held.proof;
+    } else if (nowMs() - cached.checkedMs >= recheckAfterMs) recheck(cached);
+    return cached.proof;
   }
 
   function renew(): Promise<BootProof> {
     renewal ??= makeProof(prover)
       .then((proof) => {
-        held = { proof, madeMs: nowMs(), checkedMs: nowMs() };
+        cached = { proof, createdMs: nowMs(), checkedMs: nowMs() };
         return proof;
       })
       .finally(() => {
@@ -72,7 +72,7 @@ export function createBootProver(prover: BootProver): ProveBoot {
     return renewal;
   }
 
-  function recheck(current: Held): void {
+  function recheck(current: CachedProof): void {
     current.checkedMs = nowMs();
     const { blockNumber, blockHash } = current.proof;
     prover
@@ -91,7 +91,7 @@ export function createBootProver(prover: BootProver): ProveBoot {
 
 async function makeProof(prover: BootProver): Promise<BootProof> {
   const { enclave, bootKey, tlsKey, cluster } = prover;
-  const block = await blockToName(prover);
+  const block = await selectProofBlock(prover);
   const { wallet } = enclave;
   const statement = {
     ...cluster,

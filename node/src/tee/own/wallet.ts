@@ -10,9 +10,9 @@ import { type MemberId, memberId } from "../../consensus/state/ids.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 
 /** @param privateKey 32 bytes; stored only in the returned closure */
-export function walletOf(privateKey: Uint8Array): Wallet {
+export function createWallet(privateKey: Uint8Array): Wallet {
   return {
-    address: addressOf(secp256k1.getPublicKey(privateKey, false)),
+    address: publicKeyToAddress(secp256k1.getPublicKey(privateKey, false)),
     sign(hash) {
       const signature = secp256k1.sign(hash, privateKey, { lowS: true, prehash: false });
       return concatBytes(signature.toCompactRawBytes(), Uint8Array.of(signature.recovery));
@@ -39,12 +39,12 @@ export function recoverPublicKey(hash: Uint8Array, signature: Uint8Array): Uint8
 }
 
 /** @param publicKey 65 bytes, uncompressed */
-export function addressOf(publicKey: Uint8Array): MemberId {
+export function publicKeyToAddress(publicKey: Uint8Array): MemberId {
   return memberId(`0x${bytesToHex(keccak_256(publicKey.subarray(1)).subarray(12))}`);
 }
 
 /** @param publicKey 65 bytes, uncompressed */
-export function compressed(publicKey: Uint8Array): Uint8Array {
+export function compressPublicKey(publicKey: Uint8Array): Uint8Array {
   return secp256k1.Point.fromBytes(publicKey).toBytes(true);
 }
 

@@ -23,8 +23,11 @@ import { dirname } from "node:path";
 import type { Log } from "../../runtime/ports.ts";
 import { decodeText } from "../../textFile.ts";
 
-/** @param bytes the file's content, which a person may have brought back from a backup @throws Error */
-function walletSecretOf(bytes: Uint8Array): string {
+/**
+ * @param bytes the file's content, which a person may have restored from a backup
+ * @throws Error
+ */
+function parseWalletSecret(bytes: Uint8Array): string {
   const secret = decodeText(bytes).trim();
   if (!/^[0-9a-f]{64}$/.test(secret)) throw new Error("expected 64 lower-case hex digits");
   return secret;
@@ -39,23 +42,26 @@ function walletSecretOf(bytes: Uint8Array): string {
  */
 export function readWalletSecret(file: string, log: Log): string {
   try {
-    if (!existsSync(file) && draw(file)) {
-      log.info({ file }, "there was no wallet secret: one was drawn, and the wallet is a new one");
+    if (!existsSync(file) && createSecretFile(file)) {
+      log.info(
+        { file },
+        "there was no wallet secret: a new one was generated, so the wallet is new",
+      );
     }
-    const secret = walletSecretOf(readFileSync(file));
+    const secret = parseWalletSecret(readFileSync(file));
     // Needed also when another process has only just created the file.
     syncFolder(dirname(file));
     return secret;
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     const remedy =
-      "bring back the file as it was; without any, the node begins with another wallet";
+      "restore the original file; without any file, the node starts with another wallet";
     throw new Error(`${reason}; ${remedy}`, { cause: error });
   }
 }
 
 /** @returns whether this process created the file; another one may have been faster */
-function draw(file: string): boolean {
+function createSecretFile(file: string): boolean {
   const draft = `${file}.${randomBytes(8).toString("hex")}`;
   const secret = `${randomBytes(32).toString("hex")}\n`;
   writeFileSync(draft, secret, { flag: "wx", mode: 0o600, flush: true });

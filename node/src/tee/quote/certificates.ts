@@ -9,14 +9,14 @@
 import { verify as verifySignature, X509Certificate } from "node:crypto";
 import { bytesToHex } from "@noble/hashes/utils";
 import {
-  childrenOf,
   type Der,
   DerError,
   expectTag,
-  objectIdOf,
+  readChildren,
   readDer,
+  readObjectId,
+  readTime,
   tags,
-  timeOf,
 } from "./der.ts";
 
 export type Certificate = {
@@ -52,31 +52,31 @@ export function readChain(pem: string): readonly Certificate[] {
 
 /** @throws CertificateError */
 export function readCertificate(der: Uint8Array): Certificate {
-  return reading("certificate", () => {
+  return withParseErrors("certificate", () => {
     const x509 = new X509Certificate(der);
-    const [toBeSigned] = childrenOf(expectTag(readDer(x509.raw), tags.sequence));
-    const fields = childrenOf(expectTag(toBeSigned, tags.sequence));
+    const [toBeSigned] = readChildren(expectTag(readDer(x509.raw), tags.sequence));
+    const fields = readChildren(expectTag(toBeSigned, tags.sequence));
     // If the version is not 1, it comes first, with a tag of its own.
     const [serial, , , validity] = fields[0]?.tag === 0xa0 ? fields.slice(1) : fields;
     // Node 20, on which programs verify as well, provides dates only as text.
-    const [from, to] = childrenOf(expectTag(validity, tags.sequence));
+    const [from, to] = readChildren(expectTag(validity, tags.sequence));
     return {
       x509,
       serial: bytesToHex(expectTag(serial, tags.integer).content),
-      validFromMs: timeOf(from),
-      validToMs: timeOf(to),
-      extensions: extensionsOf(fields.find(({ tag }) => tag === 0xa3)),
+      validFromMs: readTime(from),
+      validToMs: readTime(to),
+      extensions: readExtensions(fields.find(({ tag }) => tag === 0xa3)),
     };
   });
 }
 
-function extensionsOf(field: Der | undefined): ReadonlyMap<string, Uint8Array> {
+function readExtensions(field: Der | undefined): ReadonlyMap<string, Uint8Array> {
   const extensions = new Map<string, Uint8Array>();
   if (field === undefined) return extensions;
-  const [list] = childrenOf(field);
-  for (const extension of childrenOf(expectTag(list, tags.sequence))) {
-    const parts = childrenOf(expectTag(extension, tags.sequence));
-    const id = objectIdOf(parts[0]);
+  const [list] = readChildren(field);
+  for (const extension of readChildren(expectTag(list, tags.sequence))) {
+    const parts = readChildren(expectTag(extension, tags.sequence));
+    const id = readObjectId(parts[0]);
     if (extensions.has(id)) throw new DerError(`extension ${id} is there twice`);
     extensions.set(id, expectTag(parts.at(-1), tags.octetString).content);
   }
@@ -84,7 +84,7 @@ function extensionsOf(field: Der | undefined): ReadonlyMap<string, Uint8Array> {
 }
 
 /** The certificates in canonical form: every reader of this text finds the same ones. */
-export function pemOf(chain: readonly Certificate[]): string {
+export function toPem(chain: readonly Certificate[]): string {
   return chain.map(({ x509 }) => x509.toString()).join("");
 }
 
@@ -109,20 +109,22 @@ export function expectChain(
   }
   if (chain.at(-1)?.x509.fingerprint256 !== root.x509.fingerprint256) {
     throw new CertificateError(
-      `ends in ${nameOf(chain.at(-1))}, not in the configured root ${nameOf(root)}`,
+      `ends in ${formatCertificateName(chain.at(-1))}, not in the configured root ${formatCertificateName(root)}`,
     );
   }
   chain.forEach((certificate, position) => {
     const issuer = chain[position + 1] ?? root;
     const { x509 } = certificate;
     if (!issuer.x509.ca || !x509.checkIssued(issuer.x509) || !x509.verify(issuer.x509.publicKey)) {
-      throw new CertificateError(`has ${nameOf(certificate)}, not issued by ${nameOf(issuer)}`);
+      throw new CertificateError(
+        `has ${formatCertificateName(certificate)}, not issued by ${formatCertificateName(issuer)}`,
+      );
     }
   });
   const actual = chain[0]?.x509.ca === true ? "authority" : "end entity";
   if (actual !== beginsWith) {
     throw new CertificateError(
-      `begins with ${nameOf(chain[0])}, an ${actual}, expected an ${beginsWith}`,
+      `begins with ${formatCertificateName(chain[0])}, an ${actual}, expected an ${beginsWith}`,
     );
   }
 }
@@ -134,7 +136,7 @@ export function expectValidAt(chain: readonly Certificate[], atMs: number): void
     if (atMs >= validFromMs && atMs <= validToMs) continue;
     const [from, to, at] = [validFromMs, validToMs, atMs].map((ms) => new Date(ms).toISOString());
     throw new CertificateError(
-      `has ${nameOf(certificate)}, valid from ${from} to ${to}, which is not so at ${at}`,
+      `has ${formatCertificateName(certificate)}, valid from ${from} to ${to}, which is not so at ${at}`,
     );
   }
 }
@@ -154,48 +156,48 @@ const ecdsaWithSha256 = "1.2.840.10045.4.3.2";
  * @throws CertificateError
  */
 export function readRevocationList(der: Uint8Array, issuer: Certificate): RevocationList {
-  return reading("revocation list", () => {
-    const [list, algorithm, signature] = childrenOf(expectTag(readDer(der), tags.sequence));
+  return withParseErrors("revocation list", () => {
+    const [list, algorithm, signature] = readChildren(expectTag(readDer(der), tags.sequence));
     const signed = expectTag(list, tags.sequence);
-    const method = objectIdOf(childrenOf(expectTag(algorithm, tags.sequence))[0]);
+    const method = readObjectId(readChildren(expectTag(algorithm, tags.sequence))[0]);
     if (method !== ecdsaWithSha256) throw new DerError(`its signature is of ${method}`);
     // The first byte gives the number of unused bits in the last one, which is 0.
     const bytes = expectTag(signature, tags.bitString).content.subarray(1);
     if (!verifySignature("sha256", signed.whole, issuer.x509.publicKey, bytes)) {
-      throw new DerError(`it is not signed by ${nameOf(issuer)}`);
+      throw new DerError(`it is not signed by ${formatCertificateName(issuer)}`);
     }
-    return listedIn(childrenOf(signed), issuer);
+    return readRevokedSerials(readChildren(signed), issuer);
   });
 }
 
-function listedIn(fields: readonly Der[], issuer: Certificate): RevocationList {
+function readRevokedSerials(fields: readonly Der[], issuer: Certificate): RevocationList {
   // Version and algorithm come first. After the dates, only the list of entries is a sequence.
   const rest = fields[0]?.tag === tags.integer ? fields.slice(1) : fields;
   const [, name, thisUpdate, nextUpdate, ...others] = rest;
-  if (!Buffer.from(subjectOf(issuer)).equals(expectTag(name, tags.sequence).whole)) {
-    throw new DerError(`it names another issuer than ${nameOf(issuer)}`);
+  if (!Buffer.from(readSubject(issuer)).equals(expectTag(name, tags.sequence).whole)) {
+    throw new DerError(`it names another issuer than ${formatCertificateName(issuer)}`);
   }
   const entries = others.find(({ tag }) => tag === tags.sequence);
-  const serials = (entries === undefined ? [] : childrenOf(entries)).map((entry) =>
-    bytesToHex(expectTag(childrenOf(entry)[0], tags.integer).content),
+  const serials = (entries === undefined ? [] : readChildren(entries)).map((entry) =>
+    bytesToHex(expectTag(readChildren(entry)[0], tags.integer).content),
   );
   return {
-    thisUpdateMs: timeOf(thisUpdate),
-    nextUpdateMs: timeOf(nextUpdate),
+    thisUpdateMs: readTime(thisUpdate),
+    nextUpdateMs: readTime(nextUpdate),
     serials: new Set(serials),
   };
 }
 
-function subjectOf({ x509 }: Certificate): Uint8Array {
-  const [toBeSigned] = childrenOf(readDer(x509.raw));
-  const fields = childrenOf(expectTag(toBeSigned, tags.sequence));
+function readSubject({ x509 }: Certificate): Uint8Array {
+  const [toBeSigned] = readChildren(readDer(x509.raw));
+  const fields = readChildren(expectTag(toBeSigned, tags.sequence));
   const rest = fields[0]?.tag === 0xa0 ? fields.slice(1) : fields;
   // Fields: serial, algorithm, issuer, validity, subject.
   return expectTag(rest[4], tags.sequence).whole;
 }
 
 /** The common name, or the whole name on one line. */
-export function nameOf(certificate: Certificate | undefined): string {
+export function formatCertificateName(certificate: Certificate | undefined): string {
   if (certificate === undefined) return "nothing";
   // For an empty name, Node.js returns undefined, contrary to its types.
   const { subject = "" } = certificate.x509;
@@ -203,7 +205,7 @@ export function nameOf(certificate: Certificate | undefined): string {
   return `"${common.slice(0, 80)}"`;
 }
 
-function reading<Value>(what: string, read: () => Value): Value {
+function withParseErrors<Value>(what: string, read: () => Value): Value {
   try {
     return read();
   } catch (error) {

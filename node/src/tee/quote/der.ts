@@ -36,7 +36,7 @@ export function readDer(bytes: Uint8Array): Der {
 }
 
 /** The elements within a constructed one. */
-export function childrenOf(parent: Der): readonly Der[] {
+export function readChildren(parent: Der): readonly Der[] {
   if ((parent.tag & 0x20) === 0) throw new DerError(`tag ${parent.tag} holds no elements`);
   return readAll(parent.content);
 }
@@ -48,7 +48,7 @@ export function expectTag(element: Der | undefined, tag: number): Der {
 }
 
 /** In dotted form, such as 1.2.840.10045.4.3.2. */
-export function objectIdOf(element: Der | undefined): string {
+export function readObjectId(element: Der | undefined): string {
   const { content } = expectTag(element, tags.objectId);
   const arcs: number[] = [];
   let arc = 0;
@@ -65,7 +65,7 @@ export function objectIdOf(element: Der | undefined): string {
 }
 
 /** A non-negative whole number of at most 6 bytes. */
-export function numberOf(element: Der | undefined): number {
+export function readInteger(element: Der | undefined): number {
   const { content } = expectTag(element, tags.integer);
   if (content.length === 0 || content.length > 6 || (content[0] ?? 0) >= 0x80) {
     throw new DerError("expected a whole number of at most 6 bytes");
@@ -74,7 +74,7 @@ export function numberOf(element: Der | undefined): number {
 }
 
 /** Milliseconds since the Unix epoch. */
-export function timeOf(element: Der | undefined): number {
+export function readTime(element: Der | undefined): number {
   const text = Buffer.from(element?.content ?? []).toString("latin1");
   const pattern = element?.tag === tags.utcTime ? /^(\d\d)(\d{10})Z$/ : /^(\d{4})(\d{10})Z$/;
   const isTime = element?.tag === tags.utcTime || element?.tag === tags.generalizedTime;

@@ -10,15 +10,21 @@
  */
 import { sha256 } from "@noble/hashes/sha2";
 import { bytesToHex } from "@noble/hashes/utils";
-import { type Certificate, CertificateError, nameOf, pemOf, readChain } from "./certificates.ts";
 import {
-  childrenOf,
+  type Certificate,
+  CertificateError,
+  formatCertificateName,
+  readChain,
+  toPem,
+} from "./certificates.ts";
+import {
   type Der,
   DerError,
   expectTag,
-  numberOf,
-  objectIdOf,
+  readChildren,
   readDer,
+  readInteger,
+  readObjectId,
   tags,
 } from "./der.ts";
 import { malformed, type Quote } from "./quote.ts";
@@ -48,7 +54,7 @@ export type Pck = {
 /** The scope of collateral: a model of platforms, and the authority that certified them. */
 export type Model = Pick<Pck, "fmspc" | "authority">;
 
-export const nameOfModel = ({ fmspc, authority }: Model): string => `${fmspc}-${authority}`;
+export const formatModel = ({ fmspc, authority }: Model): string => `${fmspc}-${authority}`;
 
 /** An extension that only platforms' certificates have. */
 export const sgxExtension = "1.2.840.113741.1.13.1";
@@ -67,25 +73,27 @@ const tcbComponents = 16;
  */
 export function readPck(quote: Quote): Pck {
   try {
-    const { enclaveReport, certificates } = certificationOf(quote);
+    const { enclaveReport, certificates } = readCertification(quote);
     const chain = readChain(Buffer.from(certificates).toString("latin1"));
     const [leaf] = chain;
     const extension = leaf?.extensions.get(sgxExtension);
     if (leaf === undefined || extension === undefined) {
-      throw new CertificateError(`begins with ${nameOf(leaf)}, which names no SGX platform`);
+      throw new CertificateError(
+        `begins with ${formatCertificateName(leaf)}, which names no SGX platform`,
+      );
     }
-    const values = childrenOf(expectTag(readDer(extension), tags.sequence));
-    const ppid = fieldOf(values, "ppid");
+    const values = readChildren(expectTag(readDer(extension), tags.sequence));
+    const ppid = readField(values, "ppid");
     return {
       chain,
-      chainPem: pemOf(chain),
+      chainPem: toPem(chain),
       ppid: bytesToHex(ppid),
       deviceId: bytesToHex(sha256(ppid)),
-      fmspc: bytesToHex(fieldOf(values, "fmspc")),
-      pceId: bytesToHex(fieldOf(values, "pceId")),
-      tcb: tcbOf(values),
+      fmspc: bytesToHex(readField(values, "fmspc")),
+      pceId: bytesToHex(readField(values, "pceId")),
+      tcb: readTcb(values),
       enclaveSvn: Buffer.from(enclaveReport).readUInt16LE(enclaveSvnAt),
-      authority: authorityNamed(leaf.x509.issuer),
+      authority: parseAuthority(leaf.x509.issuer),
     };
   } catch (error) {
     if (error instanceof CertificateError) throw malformed(`its PCK chain ${error.message}`);
@@ -94,16 +102,17 @@ export function readPck(quote: Quote): Pck {
   }
 }
 
-function fieldOf(values: readonly Der[], name: keyof typeof fields): Uint8Array {
+function readField(values: readonly Der[], name: keyof typeof fields): Uint8Array {
   const { id, bytes } = fields[name];
-  const found = expectTag(partOf(values, id, name), tags.octetString).content;
+  const found = expectTag(findValue(values, id, name), tags.octetString).content;
   if (found.length === bytes) return found;
   throw new DerError(`its ${name} has ${found.length} bytes, ${bytes} expected`);
 }
 
-function tcbOf(values: readonly Der[]): Pck["tcb"] {
-  const parts = childrenOf(expectTag(partOf(values, tcbId, "TCB"), tags.sequence));
-  const svn = (part: number): number => numberOf(partOf(parts, `${tcbId}.${part}`, "TCB part"));
+function readTcb(values: readonly Der[]): Pck["tcb"] {
+  const parts = readChildren(expectTag(findValue(values, tcbId, "TCB"), tags.sequence));
+  const svn = (part: number): number =>
+    readInteger(findValue(parts, `${tcbId}.${part}`, "TCB part"));
   return {
     components: Array.from({ length: tcbComponents }, (_, component) => svn(component + 1)),
     pceSvn: svn(tcbComponents + 1),
@@ -111,10 +120,10 @@ function tcbOf(values: readonly Der[]): Pck["tcb"] {
 }
 
 /** The value with this object identifier in a list of such pairs. */
-function partOf(values: readonly Der[], id: string, name: string): Der | undefined {
+function findValue(values: readonly Der[], id: string, name: string): Der | undefined {
   for (const value of values) {
-    const [key, content] = childrenOf(expectTag(value, tags.sequence));
-    if (objectIdOf(key) === id) return content;
+    const [key, content] = readChildren(expectTag(value, tags.sequence));
+    if (readObjectId(key) === id) return content;
   }
   throw new DerError(`it has no ${name}`);
 }
@@ -123,7 +132,7 @@ function partOf(values: readonly Der[], id: string, name: string): Der | undefin
  * @param name a subject or an issuer, in Node's format
  * @throws CertificateError when it is neither authority
  */
-export function authorityNamed(name: string): Pck["authority"] {
+export function parseAuthority(name: string): Pck["authority"] {
   const common = /^CN=(.*)$/m.exec(name)?.[1] ?? "";
   if (common.includes("Platform")) return "platform";
   if (common.includes("Processor")) return "processor";
@@ -143,7 +152,7 @@ type Certification = { readonly enclaveReport: Uint8Array; readonly certificates
  * The authentication data has the signature, the attestation key, and the certification of that key
  * by an enclave's report. That enclave in turn is certified by a chain, which is PEM text.
  */
-function certificationOf({ authData }: Quote): Certification {
+function readCertification({ authData }: Quote): Certification {
   const enclave = certificationAt(authData, 2 * signatureBytes, certifiedEnclave);
   const at = enclaveReportBytes + signatureBytes;
   const view = new DataView(enclave.buffer, enclave.byteOffset, enclave.byteLength);
@@ -166,8 +175,8 @@ function certificationAt(bytes: Uint8Array, at: number, type: number): Uint8Arra
   if (actual !== type) throw malformed(`its certification data is of type ${actual}, not ${type}`);
   const length = view.getUint32(at + 2, true);
   if (length !== bytes.length - contentAt) {
-    const there = bytes.length - contentAt;
-    throw malformed(`its certification data should have ${length} bytes, ${there} are there`);
+    const available = bytes.length - contentAt;
+    throw malformed(`its certification data should have ${length} bytes, ${available} are there`);
   }
   return bytes.subarray(contentAt);
 }

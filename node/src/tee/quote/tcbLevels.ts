@@ -35,7 +35,7 @@ export function platformState(
       reaches(tcb.components, least.sgxtcbcomponents) &&
       reaches(tdx.slice(comparedFrom), least.tdxtcbcomponents.slice(comparedFrom)),
   );
-  if (level !== undefined) return stateOf(level);
+  if (level !== undefined) return toTcbState(level);
   throw rejected("TCB level", {
     expected: "one that Intel lists for this model",
     actual: `below all of them: processor ${tcb.components}, PCE ${tcb.pceSvn}, TDX ${tdx}`,
@@ -58,12 +58,12 @@ export function versionState(
   levels: readonly VersionLevel[],
 ): TcbState {
   const level = levels.find(({ tcb }) => isvSvn >= tcb.isvsvn);
-  if (level !== undefined) return stateOf(level);
+  if (level !== undefined) return toTcbState(level);
   const least = Math.min(...levels.map(({ tcb }) => tcb.isvsvn));
   throw rejected(`${what}'s version`, { expected: `at least ${least}`, actual: `${isvSvn}` });
 }
 
-function stateOf(level: Pick<VersionLevel, "tcbStatus" | "advisoryIDs">): TcbState {
+function toTcbState(level: Pick<VersionLevel, "tcbStatus" | "advisoryIDs">): TcbState {
   return { tcbStatus: level.tcbStatus, advisoryIds: level.advisoryIDs ?? [] };
 }
 
@@ -78,10 +78,10 @@ export function converge(platform: TcbState, part: TcbState): TcbState {
     return { tcbStatus: "OutOfDateConfigurationNeeded", advisoryIds };
   }
   const [first, second] = [platform.tcbStatus, part.tcbStatus];
-  return { tcbStatus: severityOf(second) > severityOf(first) ? second : first, advisoryIds };
+  return { tcbStatus: getSeverity(second) > getSeverity(first) ? second : first, advisoryIds };
 }
 
-function severityOf(status: string): number {
+function getSeverity(status: string): number {
   const known = severities.indexOf(status);
   return known < 0 ? severities.length : known;
 }

@@ -22,7 +22,7 @@ const names: Readonly<Record<number, string>> = {
 const debug = 0;
 const required = 28;
 /** These concern only the domain's own use of the processor, and give nothing to its host. */
-const free = new Set([30, 31, 63]);
+const harmless = new Set([30, 31, 63]);
 
 /** @param attributes 8 bytes as in the quote, little-endian, hex */
 export function tdAttributeChecks(attributes: string): readonly Check[] {
@@ -30,8 +30,10 @@ export function tdAttributeChecks(attributes: string): readonly Check[] {
   const isSet = (bit: number): boolean => (((bytes[bit >> 3] ?? 0) >> (bit & 7)) & 1) === 1;
   const bits = Array.from({ length: 64 }, (_, bit) => bit);
   const isWrong = (bit: number): boolean =>
-    bit === required ? !isSet(bit) : bit !== debug && isSet(bit) && !free.has(bit);
-  const wrong = bits.filter(isWrong).map((bit) => `${nameOf(bit)} ${isSet(bit) ? "set" : "clear"}`);
+    bit === required ? !isSet(bit) : bit !== debug && isSet(bit) && !harmless.has(bit);
+  const wrong = bits
+    .filter(isWrong)
+    .map((bit) => `${formatBit(bit)} ${isSet(bit) ? "set" : "clear"}`);
   return [
     {
       name: "debug attribute",
@@ -48,4 +50,4 @@ export function tdAttributeChecks(attributes: string): readonly Check[] {
   ];
 }
 
-const nameOf = (bit: number): string => names[bit] ?? `bit ${bit}`;
+const formatBit = (bit: number): string => names[bit] ?? `bit ${bit}`;

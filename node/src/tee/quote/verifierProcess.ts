@@ -3,12 +3,12 @@
  * would take a quarter of an idle node's memory, which even a thread does not give back. It would also block the event
  * loop, which must send heartbeats, for tens of milliseconds per quote.
  *
- * Safety assumes: only that the process's answers are right. A missing answer never counts as a yes.
+ * Safety assumes: only that the process's responses are right. A missing result never counts as a yes.
  */
 import { getCompileCacheDir } from "node:module";
-import { type Forked, forkAside } from "./forkedAside.ts";
-import type { SignatureAnswer, VerifySignatures } from "./quoteSignatures.ts";
-import { program, ready, role, type VerifyAnswer } from "./quoteSignaturesMain.ts";
+import { type Forked, forkFromThread } from "./forkedAside.ts";
+import type { SignatureResult, VerifySignatures } from "./quoteSignatures.ts";
+import { program, ready, role, type VerifyResponse } from "./quoteSignaturesMain.ts";
 
 export type VerifierProcess = {
   /** Rejects when the process fails, or stops responding. */
@@ -16,8 +16,8 @@ export type VerifierProcess = {
   close(): void;
 };
 
-type Waiting = {
-  readonly settle: (answer: SignatureAnswer) => void;
+type PendingRequest = {
+  readonly settle: (answer: SignatureResult) => void;
   readonly fail: (error: Error) => void;
 };
 
@@ -32,16 +32,16 @@ export function createVerifierProcess(
   } = {},
 ): VerifierProcess {
   // This is longer than any peer waits: on a busy machine, a late result is still there when the peer returns. The time
-  // counts from the process's last message, not from each question. Otherwise a slow process that makes progress would
+  // counts from the process's last message, not from each request. Otherwise a slow process that makes progress would
   // be ended with all its work, and the next one would start from the beginning.
   const { silenceMsMax = 30_000, idleMs = 5_000 } = options;
-  const waiting = new Map<number, Waiting>();
+  const waiting = new Map<number, PendingRequest>();
   let current: Forked | null = null;
   let lastId = 0;
   let idle: NodeJS.Timeout | undefined;
   let silence: NodeJS.Timeout | undefined;
 
-  function expectWord(child: Forked): void {
+  function restartSilenceTimer(child: Forked): void {
     clearTimeout(silence);
     const reason = `its verification said nothing for ${silenceMsMax} ms`;
     silence = setTimeout(() => abandon(child, reason), silenceMsMax);
@@ -56,11 +56,11 @@ export function createVerifierProcess(
       // It does not need addresses and credentials.
       env: cacheDirectory === undefined ? {} : { NODE_COMPILE_CACHE: cacheDirectory },
     };
-    const child = forkAside(verifier, {
+    const child = forkFromThread(verifier, {
       onMessage(message) {
-        if (current === child) expectWord(child);
+        if (current === child) restartSilenceTimer(child);
         if (message === ready) return;
-        const { id, answer } = message as VerifyAnswer;
+        const { id, answer } = message as VerifyResponse;
         settle(id, (one) =>
           answer === null ? one.fail(new Error("its verification failed")) : one.settle(answer),
         );
@@ -71,7 +71,7 @@ export function createVerifierProcess(
     return child;
   }
 
-  /** After a failure the process is not used again, as its last question may have damaged it. */
+  /** After a failure the process is not used again, as its last request may have damaged it. */
   function abandon(child: Forked, reason: string): void {
     if (current !== child) return;
     current = null;
@@ -81,7 +81,7 @@ export function createVerifierProcess(
     for (const id of [...waiting.keys()]) settle(id, (one) => one.fail(new Error(reason)));
   }
 
-  function settle(id: number, end: (one: Waiting) => void): void {
+  function settle(id: number, end: (one: PendingRequest) => void): void {
     const one = waiting.get(id);
     if (one === undefined) return;
     waiting.delete(id);
@@ -96,14 +96,14 @@ export function createVerifierProcess(
     if (current !== null) abandon(current, "the node is stopping");
   }
 
-  function verify(question: Parameters<VerifySignatures>[0]): Promise<SignatureAnswer> {
+  function verify(question: Parameters<VerifySignatures>[0]): Promise<SignatureResult> {
     clearTimeout(idle);
     current ??= start();
     const child = current;
     const id = lastId;
     lastId += 1;
-    const { promise, resolve, reject } = Promise.withResolvers<SignatureAnswer>();
-    if (waiting.size === 0) expectWord(child);
+    const { promise, resolve, reject } = Promise.withResolvers<SignatureResult>();
+    if (waiting.size === 0) restartSilenceTimer(child);
     waiting.set(id, { settle: resolve, fail: reject });
     // If it cannot be delivered, the exit or the timer ends the call.
     child.send({ id, question });

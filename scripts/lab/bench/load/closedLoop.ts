@@ -1,6 +1,6 @@
 /** A closed loop: each connection sends its next request when the last is answered. */
 import { setTimeout as delay } from "node:timers/promises";
-import { becomes } from "../../../lib/wait.ts";
+import { pollUntil } from "../../../lib/wait.ts";
 import type { HttpRequest } from "../subject.ts";
 import { type Connection, formatRequest, openConnection } from "./connection.ts";
 import { type Latencies, summarizeLatencies } from "./openLoop.ts";
@@ -51,7 +51,7 @@ export async function runClosedLoop(options: ClosedLoopOptions): Promise<ClosedL
   isFinished = true;
   const elapsedSeconds = (performance.now() - startedMs) / 1_000;
   const isDrained = (client: Connection) => !client.isOpen() || client.outstanding() === 0;
-  await becomes(() => clients.every(isDrained), drainTimeoutMs);
+  await pollUntil(() => clients.every(isDrained), drainTimeoutMs);
   for (const client of clients) client.close();
   const perSecond = latenciesMs.length / elapsedSeconds;
   return { perSecond, failed, latencyMs: summarizeLatencies(latenciesMs), elapsedSeconds };

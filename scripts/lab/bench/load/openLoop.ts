@@ -4,7 +4,7 @@
  */
 
 import { percentile } from "../../../lib/percentile.ts";
-import { becomes } from "../../../lib/wait.ts";
+import { pollUntil } from "../../../lib/wait.ts";
 import { type Connection, formatRequest, openConnection } from "./connection.ts";
 import type { HttpResponse } from "./responses.ts";
 
@@ -175,7 +175,7 @@ function createPool({ urls, connections, depthMax }: OpenLoopOptions, tally: Tal
     },
     /** Resolves once all requests are answered, or `msMax` have passed. */
     settled: (msMax: number): Promise<boolean> =>
-      becomes(() => slots.every((slot) => slot.outstanding() === 0), msMax),
+      pollUntil(() => slots.every((slot) => slot.outstanding() === 0), msMax),
     close(): void {
       closing = true;
       for (const slot of slots) slot.close();

@@ -1,6 +1,6 @@
 /** Polls each node's status at a fixed rate, on a separate connection. */
 import { z } from "zod";
-import { becomes } from "../../../lib/wait.ts";
+import { pollUntil } from "../../../lib/wait.ts";
 import { formatRequest, openConnection } from "./connection.ts";
 import { type Latencies, summarizeLatencies } from "./openLoop.ts";
 
@@ -67,7 +67,7 @@ function probeOne(url: URL, options: Omit<ProbeOptions, "urls">): Promise<Probe>
         return;
       }
       clearInterval(timer);
-      void becomes(() => connection.outstanding() === 0, options.timeoutMs).then(() => {
+      void pollUntil(() => connection.outstanding() === 0, options.timeoutMs).then(() => {
         connection.close();
         resolve({ asked: sent, latenciesMs, terms });
       });

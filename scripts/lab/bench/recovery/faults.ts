@@ -1,5 +1,5 @@
 /** The ways to lose a leader. Each is injected in the same way into every system under test. */
-import { stopped } from "../../../lib/stopped.ts";
+import { waitUntilStopped } from "../../../lib/stopped.ts";
 import type { BenchSystem } from "../subject.ts";
 
 export type Fault = {
@@ -20,7 +20,7 @@ const pause: Fault = {
   name: "pause",
   async inject(subject, position) {
     await subject.signal(position, "SIGSTOP");
-    await stopped(subject.members[position]?.pid() ?? 0);
+    await waitUntilStopped(subject.members[position]?.pid() ?? 0);
   },
   heal: (subject, position) => subject.signal(position, "SIGCONT"),
 };

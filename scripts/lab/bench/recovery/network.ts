@@ -6,7 +6,7 @@
 
 import { StartError } from "../../../lib/failure.ts";
 import { openLink } from "../../../local/network/link.ts";
-import { ownerOf, ownersAreKnown } from "../../../local/network/owner.ts";
+import { canFindSocketOwners, findSocketOwner } from "../../../local/network/owner.ts";
 import { startPeerProxy } from "../../../local/network/peerProxy.ts";
 import { host } from "../../../target/ports.ts";
 
@@ -35,7 +35,7 @@ export type PeerNetworkOptions = {
 /** @throws StartError if the system cannot tell which member dials */
 export async function openPeerNetwork(options: PeerNetworkOptions): Promise<PeerNetwork> {
   const { names, listensAt, processes } = options;
-  if (!ownersAreKnown)
+  if (!canFindSocketOwners)
     throw new StartError(
       "--recovery needs Linux: it reads from /proc which member opened a connection",
     );
@@ -45,7 +45,7 @@ export async function openPeerNetwork(options: PeerNetworkOptions): Promise<Peer
     listensAt,
     dialler(ports) {
       const members = processes().filter(({ name }) => names.includes(name));
-      const owner = ownerOf(
+      const owner = findSocketOwner(
         ports,
         members.map(({ pid }) => pid),
       );

@@ -4,7 +4,7 @@ import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { rangeRequest, rangeResponse } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { type Usage, usageOf } from "../../../lib/usage.ts";
-import { becomes } from "../../../lib/wait.ts";
+import { pollUntil } from "../../../lib/wait.ts";
 import { openChannel } from "../load/etcd/channel.ts";
 import { paths } from "../load/etcd/operations.ts";
 import type { BenchSystem, GrowingSubject } from "../subject.ts";
@@ -30,7 +30,7 @@ export async function awaitLeader(subject: BenchSystem): Promise<number> {
     leader = await subject.leader().catch(() => -1);
     return leader >= 0;
   };
-  if (await becomes(isKnown, leaderTimeoutMs)) return leader;
+  if (await pollUntil(isKnown, leaderTimeoutMs)) return leader;
   throw new Error(`there is no leader after ${leaderTimeoutMs / 1_000} s`);
 }
 
@@ -77,7 +77,7 @@ async function servesRead(url: string): Promise<boolean> {
  */
 export function becomesIdle(subject: BenchSystem): Promise<boolean> {
   const isIdle = async () => (await measureBusiestCpuShare(subject, idle.forMs)) < idle.share;
-  return becomes(isIdle, idle.timeoutMs);
+  return pollUntil(isIdle, idle.timeoutMs);
 }
 
 /** @returns the share of a core that the busiest member takes during the next `durationMs` */

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "n
 import { dirname, join } from "node:path";
 import { reasonOf } from "../../../lib/failure.ts";
 import { complain } from "../../../lib/terminal.ts";
-import { becomes } from "../../../lib/wait.ts";
+import { pollUntil } from "../../../lib/wait.ts";
 import type { AdaptNode } from "../../../local/context.ts";
 
 export type MemoryLimit = {
@@ -96,6 +96,6 @@ async function removeCgroup(directory: string): Promise<void> {
       return false;
     }
   };
-  if (await becomes(isRemoved, removeTimeoutMs)) return;
+  if (await pollUntil(isRemoved, removeTimeoutMs)) return;
   complain(`the cgroup ${directory} is left behind (${reason}); remove it with rmdir`);
 }

@@ -6,7 +6,7 @@ import {
   watchResponse,
 } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
-import { becomes } from "../../../lib/wait.ts";
+import { pollUntil } from "../../../lib/wait.ts";
 import { openGrpc } from "../load/etcd/connection.ts";
 import { frame, types, withPrefix } from "../load/etcd/frames.ts";
 import { paths } from "../load/etcd/operations.ts";
@@ -51,7 +51,7 @@ export async function openWatchers(url: string, count: number): Promise<Watchers
       for (const stream of streams) stream.close();
     },
   };
-  await becomes(() => created === count || failure !== null, createTimeoutMs);
+  await pollUntil(() => created === count || failure !== null, createTimeoutMs);
   if (created === count) return watchers;
   watchers.close();
   throw new Error(failure ?? `only ${created} of ${count} watches were confirmed in time`);

@@ -5,13 +5,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import type { Random } from "../../../lib/random.ts";
-import type { SubjectNode } from "../../subject.ts";
+import type { NodeUnderTest } from "../../subject.ts";
 import type { Operation, OperationKind, Recorder } from "../history.ts";
 import { type Call, call, type Reply } from "./call.ts";
 
 export type Caller = {
   readonly client: number;
-  readonly nodes: readonly SubjectNode[];
+  readonly nodes: readonly NodeUnderTest[];
   readonly recorder: Recorder;
 };
 

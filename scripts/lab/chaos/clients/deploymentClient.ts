@@ -1,8 +1,8 @@
 /** Deploys a service on the members and keeps sending it requests. If one replica fails, the client tries the next. */
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
-import { becomes } from "../../../lib/wait.ts";
-import type { SubjectNode, Workloads } from "../../subject.ts";
+import { pollUntil } from "../../../lib/wait.ts";
+import type { NodeUnderTest, Workloads } from "../../subject.ts";
 import type { DeploymentHistory } from "../judge/deploymentHistory.ts";
 import type { HealthCheck } from "../observe/health.ts";
 import { type Call, call, type Reply } from "./call.ts";
@@ -15,7 +15,7 @@ export type DeploymentClient = HealthCheck & {
 };
 
 type Options = {
-  readonly nodes: readonly SubjectNode[];
+  readonly nodes: readonly NodeUnderTest[];
   readonly workloads: Workloads;
   readonly nowNs: () => number;
   readonly signal: AbortSignal;
@@ -47,7 +47,7 @@ export function startDeploymentClient(options: Options): DeploymentClient {
   const requests = pollReplicas(options, fetchDeployment);
   const deployed = deploy(options);
   return {
-    becomesHealthy: (withinMs) => becomes(isComplete, withinMs),
+    becomesHealthy: (withinMs) => pollUntil(isComplete, withinMs),
     async why() {
       const deployment = await fetchDeployment();
       return deployment === null
@@ -57,14 +57,14 @@ export function startDeploymentClient(options: Options): DeploymentClient {
     async settled() {
       const unasked = new Set<DeploymentHistory["unasked"][number]>(["removal"]);
       if (!(await deployed)) unasked.add("deployment");
-      await becomes(isComplete, settledWithinMs);
+      await pollUntil(isComplete, settledWithinMs);
       const running = (await workloads.containers()).length;
       const isGone = async () => {
         const reply = await callWithFailover(nodes, { method: "DELETE", path, body: null });
         if (reply !== null) unasked.delete("removal");
         return (await workloads.left()).length === 0;
       };
-      await becomes(isGone, settledWithinMs);
+      await pollUntil(isGone, settledWithinMs);
       const left = await workloads.left();
       // The response to the removal may have been lost: a service that ran and is gone was removed.
       if (running > 0 && left.length === 0) unasked.delete("removal");
@@ -126,7 +126,7 @@ type FailoverCall = Pick<Call, "method" | "body"> & { readonly path: string };
 
 /** @returns the first successful response; null: all nodes failed */
 async function callWithFailover(
-  nodes: readonly SubjectNode[],
+  nodes: readonly NodeUnderTest[],
   request: FailoverCall,
 ): Promise<Reply | null> {
   const headers = { "content-type": "application/json" };

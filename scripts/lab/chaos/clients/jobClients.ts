@@ -7,7 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { CallError, createClient, type ServiceClient } from "../../../../node/client/index.ts";
 import type { jobs } from "../../../../node/src/services/jobs/index.ts";
 import type { Job } from "../../../../node/src/services/jobs/schema.ts";
-import { becomes } from "../../../lib/wait.ts";
+import { pollUntil } from "../../../lib/wait.ts";
 import { type Market, openMarket } from "../../../operations/worker/market.ts";
 import { findOverdueJobs, type JobClaim, type JobHistory } from "../judge/jobHistory.ts";
 import { readJobRecords } from "./jobRecords.ts";
@@ -53,7 +53,7 @@ export function startJobClients(options: StoreClientOptions): JobClients {
     async settled() {
       await Promise.all(clients);
       let books = await readJobRecords(nodes);
-      await becomes(async () => {
+      await pollUntil(async () => {
         if (!("unseen" in books) && findOverdueJobs(books).length === 0) return true;
         books = await readJobRecords(nodes);
         return false;

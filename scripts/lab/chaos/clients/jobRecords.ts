@@ -2,12 +2,12 @@
 
 import type { z } from "../../../../node/src/framework/service.ts";
 import { block } from "../../../../node/src/services/events/tables.ts";
-import { happening, job } from "../../../../node/src/services/jobs/schema.ts";
+import { historyEntry, job } from "../../../../node/src/services/jobs/schema.ts";
 import { totals } from "../../../../node/src/services/jobs/totals.ts";
 import { change, worker } from "../../../../node/src/services/market/workers.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { keyAfter, prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
-import { type SubjectNode, type Unseen, unseen } from "../../subject.ts";
+import { type NodeUnderTest, type Unobserved, unseen } from "../../subject.ts";
 import type { JobRecords } from "../judge/jobHistory.ts";
 import { callEtcd } from "./etcd.ts";
 
@@ -19,7 +19,9 @@ const kv = {
 };
 
 /** Reads from the first node that answers. If none does, gives the reasons. */
-export async function readJobRecords(nodes: readonly SubjectNode[]): Promise<JobRecords | Unseen> {
+export async function readJobRecords(
+  nodes: readonly NodeUnderTest[],
+): Promise<JobRecords | Unobserved> {
   const reasons: string[] = [];
   for (const { name, url } of nodes) {
     const books = await readAt(url).catch((error: unknown) => {
@@ -64,7 +66,7 @@ async function readAt(url: string): Promise<JobRecords> {
     nowMs: Date.now(),
     totals: sums ?? null,
     jobs: await readRows("jobs/jobs/", job),
-    history: await readRows("jobs/history/", happening),
+    history: await readRows("jobs/history/", historyEntry),
     workers: await readRows("workers/workers/", worker),
     changes: await readRows("workers/reputation/", change),
   };

@@ -9,8 +9,8 @@ import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
 import type { Random } from "../../../lib/random.ts";
-import { becomes } from "../../../lib/wait.ts";
-import type { SubjectNode } from "../../subject.ts";
+import { pollUntil } from "../../../lib/wait.ts";
+import type { NodeUnderTest } from "../../subject.ts";
 import type { LongRead } from "../judge/longReads.ts";
 import { callEtcd } from "./etcd.ts";
 
@@ -21,7 +21,7 @@ export type LongReadClient = {
 };
 
 export type LongReadOptions = {
-  readonly nodes: readonly SubjectNode[];
+  readonly nodes: readonly NodeUnderTest[];
   /** The last revision that all watches have seen. They need the later ones, so those must not be compacted. */
   readonly watchedRevision: () => number;
 };
@@ -77,7 +77,7 @@ async function runRound(state: ClientState): Promise<void> {
   if (old === null || overwritten === null) return;
   // The changes of the compacted revision itself are kept for watches, so go one further.
   const revision = overwritten + 1;
-  if (!(await becomes(() => watchedRevision() >= revision, watchedWithinMs))) return;
+  if (!(await pollUntil(() => watchedRevision() >= revision, watchedWithinMs))) return;
 
   let isCompacted = false;
   const readers = nodes.flatMap((node) =>

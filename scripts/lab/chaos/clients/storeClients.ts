@@ -8,8 +8,8 @@ import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../../node/src/store/keyspace.ts";
 import type { Random } from "../../../lib/random.ts";
-import { becomes } from "../../../lib/wait.ts";
-import type { SubjectNode } from "../../subject.ts";
+import { pollUntil } from "../../../lib/wait.ts";
+import type { NodeUnderTest } from "../../subject.ts";
 import { type Changes, createChanges, toEvent, type WatchCursor } from "../judge/changes.ts";
 import type { Lease } from "../judge/leases.ts";
 import type { StoredKey, StoreHistory, StoreOperation } from "../judge/storeHistory.ts";
@@ -24,7 +24,7 @@ export type StoreEvidence = StoreHistory &
   };
 
 export type StoreClientOptions = {
-  readonly nodes: readonly SubjectNode[];
+  readonly nodes: readonly NodeUnderTest[];
   readonly random: Random;
   /** Pause between operations, on average. */
   readonly pauseMs: number;
@@ -97,7 +97,7 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
     async settled() {
       await Promise.all(clients);
       let finalCheck: FinalCheck = { haveLeasesExpired: false, untold: null };
-      await becomes(async () => {
+      await pollUntil(async () => {
         finalCheck = await checkFinalState(nodes, followers);
         return finalCheck.haveLeasesExpired && finalCheck.untold === null;
       }, settleMs);
@@ -118,7 +118,7 @@ type FinalCheck = {
 
 /** Reads from the first node that answers. */
 async function checkFinalState(
-  nodes: readonly SubjectNode[],
+  nodes: readonly NodeUnderTest[],
   followers: readonly WatchCursor[],
 ): Promise<FinalCheck> {
   const reasons: string[] = [];

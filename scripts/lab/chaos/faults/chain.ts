@@ -1,6 +1,6 @@
 /** Faults of the chain, of its responses to nodes, and of the guest agents. */
-import { becomes } from "../../../lib/wait.ts";
-import type { LeverRequest } from "../../../local/control/words.ts";
+import { pollUntil } from "../../../lib/wait.ts";
+import type { EnvironmentFaultRequest } from "../../../local/control/words.ts";
 import { lieNames } from "../../../local/network/lies.ts";
 import { always, atFollowers, type Fault, type FaultContext, never, otherNodes } from "./fault.ts";
 
@@ -58,7 +58,7 @@ function revertBlocksFault(how: "reorg" | "rollback", about: string): Fault {
       const { subject, random } = stage;
       const { chain } = subject.cluster;
       await changeLeader(stage);
-      const reverted = await chain.takeBack(how, random.integer(1, blocksMax));
+      const reverted = await chain.revert(how, random.integer(1, blocksMax));
       const detail = `${reverted} ${reverted === 1 ? "block" : "blocks"}`;
       // The next block shows the nodes what became of the last ones.
       return { affected: [], detail, heal: () => chain.mine(1) };
@@ -80,7 +80,7 @@ async function changeLeader({
 }: FaultContext): Promise<void> {
   let refusal: unknown = null;
   let successor = 0;
-  const changed = await becomes(async () => {
+  const changed = await pollUntil(async () => {
     const leader = leaderNow();
     successor = random.pick(otherNodes(subject, leader));
     try {
@@ -96,7 +96,7 @@ async function changeLeader({
   await untilLeads(successor);
 }
 
-type Rpc = Extract<LeverRequest, { readonly kind: "rpc" }>;
+type Rpc = Extract<EnvironmentFaultRequest, { readonly kind: "rpc" }>;
 
 function rpcFault(
   name: string,

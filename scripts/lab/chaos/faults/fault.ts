@@ -1,8 +1,8 @@
 /** Defines a fault: how it is injected into the cluster under test, and how it is healed. */
 import type { Random } from "../../../lib/random.ts";
-import type { LeverRequest } from "../../../local/control/words.ts";
+import type { EnvironmentFaultRequest } from "../../../local/control/words.ts";
 import { firstNumbers } from "../../../target/ports.ts";
-import type { Ability, Subject } from "../../subject.ts";
+import type { Capability, ClusterUnderTest } from "../../subject.ts";
 import type { LongReadClient } from "../clients/longReadClient.ts";
 
 /** Relative to the leader at the time of the injection; `follower 1` is the node after the leader. */
@@ -10,7 +10,7 @@ export type TargetKind = "leader" | "follower" | "all";
 
 /** Nodes are named by their numbers: node1 is 1. */
 export type FaultContext = {
-  readonly subject: Subject;
+  readonly subject: ClusterUnderTest;
   /** This fault's own random numbers: the same seed gives the same draws. */
   readonly random: Random;
   /** The node that gets the fault; with "all" the leader. */
@@ -39,7 +39,7 @@ export type Fault = {
   readonly name: string;
   /** One line for a person. */
   readonly about: string;
-  readonly needs: readonly Ability[];
+  readonly needs: readonly Capability[];
   readonly nodesMin: number;
   readonly targets: readonly TargetKind[];
   readonly holdMs: readonly [min: number, max: number];
@@ -55,18 +55,18 @@ export const always = () => true;
 /** Writes stop without the leader, and go on without a follower. */
 export const atFollowers = (target: TargetKind) => target === "follower";
 
-export function otherNodes(subject: Subject, excluded: number): readonly number[] {
+export function otherNodes(subject: ClusterUnderTest, excluded: number): readonly number[] {
   return nodeNumbers(subject).filter((number) => number !== excluded);
 }
 
-export function nodeNumbers({ nodes }: Subject): readonly number[] {
+export function nodeNumbers({ nodes }: ClusterUnderTest): readonly number[] {
   return firstNumbers(nodes.length);
 }
 
 /** Injects a network, RPC or clock fault, which lasts until it is cleared. */
 export async function injectFault(
-  { cluster }: Subject,
-  request: LeverRequest,
+  { cluster }: ClusterUnderTest,
+  request: EnvironmentFaultRequest,
   affected: readonly number[],
 ): Promise<InjectedFault> {
   await cluster.pull(request);

@@ -1,5 +1,5 @@
 /** All the evidence that a run is judged by. */
-import type { Election, Ending, Unseen } from "../../subject.ts";
+import type { Election, NodeExit, Unobserved } from "../../subject.ts";
 import type { StoreEvidence } from "../clients/storeClients.ts";
 import type { Operation } from "../history.ts";
 import type { FaultRecord } from "../nemesis.ts";
@@ -24,8 +24,8 @@ export type Evidence = {
   /** Logs that could not be read to their end after the clients had stopped. */
   readonly unread: readonly UnreadLog[];
   readonly elections: readonly Election[];
-  readonly endings: readonly Ending[];
-  readonly mandates: readonly number[] | Unseen;
+  readonly endings: readonly NodeExit[];
+  readonly mandates: readonly number[] | Unobserved;
   readonly finals: readonly NodeFinalState[];
   /** Why the cluster was unhealthy at the end, or after a fault. */
   readonly stuck: string | null;
@@ -33,7 +33,7 @@ export type Evidence = {
 };
 
 /** A node at the end of the run, after the clients have stopped. */
-export type NodeFinalState = { readonly node: string } & (FinalState | Unseen);
+export type NodeFinalState = { readonly node: string } & (FinalState | Unobserved);
 
 export type FinalState = {
   readonly appliedIndex: number;

@@ -1,8 +1,8 @@
 /** Checks that the job market kept its guarantees to creators and workers, and that its records are consistent. */
-import type { Happening, Job } from "../../../../node/src/services/jobs/schema.ts";
+import type { HistoryEntry, Job } from "../../../../node/src/services/jobs/schema.ts";
 import type { Totals } from "../../../../node/src/services/jobs/totals.ts";
 import type { Change, Worker } from "../../../../node/src/services/market/workers.ts";
-import type { Unseen } from "../../subject.ts";
+import type { Unobserved } from "../../subject.ts";
 import { type Findings, onlyViolations } from "./findings.ts";
 import { findFlagViolations } from "./flagHistory.ts";
 
@@ -22,7 +22,7 @@ export type JobRecords = {
   readonly totals: Totals | null;
   readonly jobs: ReadonlyMap<string, Job>;
   /** By job and number; `changes` are by worker and number. */
-  readonly history: ReadonlyMap<string, Happening>;
+  readonly history: ReadonlyMap<string, HistoryEntry>;
   readonly workers: ReadonlyMap<string, Worker>;
   readonly changes: ReadonlyMap<string, Change>;
 };
@@ -34,7 +34,7 @@ export type JobHistory = {
   readonly submissions: readonly JobClaim[];
   /** How jobs had ended, as clients were shown it. */
   readonly endings: readonly { readonly id: string; readonly status: string }[];
-  readonly books: JobRecords | Unseen;
+  readonly books: JobRecords | Unobserved;
 };
 
 const finalStatuses: ReadonlySet<string> = new Set(["confirmed", "cancelled", "failed", "expired"]);
@@ -65,14 +65,14 @@ export function checkJobEndings({ created, endings, books }: JobHistory): Findin
   ]);
 }
 
-function unobservedFindings({ unseen }: Unseen): Findings {
+function unobservedFindings({ unseen }: Unobserved): Findings {
   return { violations: [], unknown: [`no node returned its job records (${unseen})`] };
 }
 
 /** @param rows the job's history, in order */
 function checkJobHistory(
   { id, status, events }: Job,
-  rows: readonly Happening[],
+  rows: readonly HistoryEntry[],
 ): readonly string[] {
   const ends = rows.filter(({ to }) => finalStatuses.has(to)).length;
   const isComplete =

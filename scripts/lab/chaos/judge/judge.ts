@@ -1,6 +1,6 @@
 /** Judges a run by pure functions of what was recorded. */
 
-import type { Election, Ending } from "../../subject.ts";
+import type { Election, NodeExit } from "../../subject.ts";
 import { isWrite, type Operation } from "../history.ts";
 import {
   findOrderViolations,
@@ -190,7 +190,7 @@ function checkMandateOrder(mandates: Evidence["mandates"]): Findings {
   );
 }
 
-function checkNoFatalExit(endings: readonly Ending[]): Findings {
+function checkNoFatalExit(endings: readonly NodeExit[]): Findings {
   return onlyViolations(
     endings
       .filter(({ exitCode }) => exitCode !== replacedExitCode)

@@ -1,8 +1,8 @@
 /** Checks whether the cluster is healthy: every node serves, and a write goes through. */
 
-import { becomes } from "../../../lib/wait.ts";
+import { pollUntil } from "../../../lib/wait.ts";
 import { serves, whyNotServing } from "../../../local/node.ts";
-import type { SubjectNode } from "../../subject.ts";
+import type { NodeUnderTest } from "../../subject.ts";
 import type { Recorder } from "../history.ts";
 
 export type HealthCheck = {
@@ -12,11 +12,14 @@ export type HealthCheck = {
   why(): Promise<string>;
 };
 
-export function createHealthCheck(nodes: readonly SubjectNode[], recorder: Recorder): HealthCheck {
+export function createHealthCheck(
+  nodes: readonly NodeUnderTest[],
+  recorder: Recorder,
+): HealthCheck {
   return {
     async becomesHealthy(withinMs) {
       const { writes } = recorder.counts();
-      return becomes(async () => {
+      return pollUntil(async () => {
         if (recorder.counts().writes <= writes) return false;
         const serving = await Promise.all(nodes.map(({ url }) => serves(url)));
         return serving.every((each) => each);

@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
-import type { SubjectNode, Unseen } from "../../subject.ts";
+import type { NodeUnderTest, Unobserved } from "../../subject.ts";
 import { call } from "../clients/call.ts";
 
 export type LogEntry = {
@@ -23,7 +23,7 @@ export type LogConflict = {
 };
 
 /** A node, by its position, whose log was not read to its end. */
-export type UnreadLog = { readonly node: number } & Unseen;
+export type UnreadLog = { readonly node: number } & Unobserved;
 
 export type Logs = {
   /** By index, ascending. Gaps are entries that no node could show in time. */
@@ -55,7 +55,7 @@ const contentSchema = z.object({
 });
 type Page = z.infer<typeof pageSchema>;
 
-export function createLogs(nodes: readonly SubjectNode[]): Logs {
+export function createLogs(nodes: readonly NodeUnderTest[]): Logs {
   const known = new Map<number, { readonly entry: LogEntry; readonly from: number }>();
   const conflicts: LogConflict[] = [];
   const heads = new Map<number, number>();
@@ -95,7 +95,7 @@ export function createLogs(nodes: readonly SubjectNode[]): Logs {
   };
 }
 
-async function fetchPage(url: string, from: number): Promise<Page | Unseen> {
+async function fetchPage(url: string, from: number): Promise<Page | Unobserved> {
   const path = `/log?from=${from}&limit=${pageLength}`;
   const options = { method: "GET", headers: {}, body: null, timeoutMs } as const;
   const reply = await call({ url: `${url}${path}`, ...options });

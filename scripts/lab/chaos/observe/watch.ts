@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
-import type { SubjectNode } from "../../subject.ts";
+import type { NodeUnderTest } from "../../subject.ts";
 import { call } from "../clients/call.ts";
 
 export type Sample = {
@@ -33,7 +33,7 @@ const statusSchema = z.object({
   commitIndex: z.number().nullable(),
 });
 
-export function watchNodes(nodes: readonly SubjectNode[], nowNs: () => number): Watch {
+export function watchNodes(nodes: readonly NodeUnderTest[], nowNs: () => number): Watch {
   const samples: Sample[] = [];
   const latest = new Map<number, Sample>();
   const abort = new AbortController();

@@ -1,6 +1,6 @@
 /** Formats the results of a run for people. */
 import { columns } from "../../../lib/columns.ts";
-import type { SubjectNode } from "../../subject.ts";
+import type { NodeUnderTest } from "../../subject.ts";
 import { describeAvailability } from "../judge/deploymentHistory.ts";
 import type { Finding, Judgement } from "../judge/judge.ts";
 import type { Run } from "../run.ts";
@@ -11,7 +11,7 @@ import { drawTimeline, formatRecoveryTable, formatSeconds } from "./terminal.ts"
 export type Report = Run & {
   readonly judgement: Judgement;
   readonly seed: number;
-  readonly nodes: readonly SubjectNode[];
+  readonly nodes: readonly NodeUnderTest[];
   readonly schedule: readonly PlannedFault[];
   /** The launcher's messages during the run. */
   readonly notes: readonly string[];

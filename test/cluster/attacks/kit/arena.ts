@@ -9,7 +9,7 @@ import type { Block } from "../../../../node/src/runtime/ports.ts";
 import type { Command } from "../../../../scripts/lib/child.ts";
 import type { Cluster } from "../../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../../scripts/local/launch.ts";
-import { rpcUrlOf } from "../../../../scripts/target/addresses.ts";
+import { localRpcUrl } from "../../../../scripts/target/addresses.ts";
 import { guestSocket } from "../../../../scripts/target/layout.ts";
 import { findBasePort, nodePortsOf, pccsPortOf } from "../../../../scripts/target/ports.ts";
 import { readRecord } from "../../../../scripts/target/record.ts";
@@ -52,7 +52,7 @@ export async function startArena() {
   const dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
   const peerPort = (position: number) => nodePortsOf(basePort, position + 1).peer;
   const pccsUrl = `http://127.0.0.1:${pccsPortOf(basePort)}`;
-  const truth = { rpcUrl: rpcUrlOf(basePort), pccsUrl };
+  const truth = { rpcUrl: localRpcUrl(basePort), pccsUrl };
   const hosts = await Promise.all(
     positions.map((position) => startHost({ ...truth, peerPort: peerPort(position) })),
   );

@@ -2,7 +2,7 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { createContractCalls } from "../../../../node/src/chain/contract/calls.ts";
-import { RpcRefusal, rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint, RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { revertText } from "../../../../node/src/chain/errors.ts";
 import type { BootKey } from "../../../../node/src/consensus/state/ids.ts";
 import type { Enclave } from "../../../../node/src/tee/own/enclave.ts";
@@ -25,7 +25,7 @@ const functions = {
 export type Chain = ReturnType<typeof chainOf>;
 
 export function chainOf(rpcUrl: string, contract: string) {
-  const endpoint = rpcEndpoint(rpcUrl, 0, patienceMs);
+  const endpoint = createRpcEndpoint(rpcUrl, 0, patienceMs);
   const reader = membershipReader(endpoint, contract);
   const ask = <T>(method: string, ...params: readonly unknown[]) => rpc<T>(rpcUrl, method, params);
 

@@ -60,7 +60,7 @@ test("a contract that allows nothing yet admits no compose hash and no device, b
   });
 });
 
-test("who the app is and whose keys it trusts are read as the contract says now", async () => {
+test("the app id and the KMS root are read from the contract's current state", async () => {
   const { readAdmission } = await open();
   await asOwner("setAppId", `0x${"Ab".repeat(20)}`.toLowerCase() as `0x${string}`);
   await asOwner("setKmsRoot", `0x${"cd".repeat(20)}`);
@@ -71,7 +71,7 @@ test("who the app is and whose keys it trusts are read as the contract says now"
   });
 });
 
-test("a compose hash that is taken off the list is allowed no longer", async () => {
+test("a compose hash that is removed from the list is no longer allowed", async () => {
   const { readAdmission } = await open();
   await asOwner("addComposeHash", `0x${listed}`);
   expect(await readAdmission(asked)).toMatchObject({ composeHashAllowed: true });
@@ -92,7 +92,7 @@ test("once images are listed, a machine that measured none is not allowed", asyn
   expect(await readAdmission(asked)).toMatchObject({ ...restricted, osImageAllowed: true });
 });
 
-test("what the contract would answer the KMS follows from what is read here", async () => {
+test("the admission read here agrees with the contract's isAppAllowed", async () => {
   const { readAdmission } = await open();
   const { anvil, membership } = world;
   const isAppAllowed = AbiFunction.fromAbi(membershipAbi, "isAppAllowed");
@@ -182,7 +182,7 @@ test("an endpoint that lies about the list is outvoted, and two endpoints that d
   });
 });
 
-test("an endpoint is asked about one block, however the chain grows meanwhile", async () => {
+test("all admission calls to an endpoint read the same block, even if the chain grows", async () => {
   const [proxy] = proxies;
   if (proxy === undefined) throw new Error("expected an endpoint");
   const { readAdmission } = await open(1, [proxy.url]);
@@ -200,7 +200,7 @@ test("an endpoint is asked about one block, however the chain grows meanwhile", 
   expect(await readAdmission(asked)).toMatchObject({ composeHashAllowed: false });
 });
 
-test("an endpoint that cannot be reached is no answer", async () => {
+test("reading the admission fails if the endpoint is unreachable", async () => {
   const [proxy] = proxies;
   if (proxy === undefined) throw new Error("expected an endpoint");
   const { readAdmission } = await open(1, [proxy.url]);
@@ -210,7 +210,7 @@ test("an endpoint that cannot be reached is no answer", async () => {
   });
 });
 
-test("a change of a list shows in the blocks that hold it, and in no others", async () => {
+test("a policy change is reported only for block ranges that contain it", async () => {
   const { policyChanged } = await open(2, [world.anvil.url, ...proxies.map(({ url }) => url)]);
   const newest = async () => BigInt(await world.anvil.rpc<string>("eth_blockNumber"));
   const before = await newest();
@@ -228,7 +228,7 @@ test("a change of a list shows in the blocks that hold it, and in no others", as
 const concealsLogs: Tamper = async ({ method }, answer) =>
   method === "eth_getLogs" ? JSON.stringify({ result: [] }) : await answer();
 
-test("where no endpoint tells of changes, that is said", async () => {
+test("checking for policy changes fails if no endpoint returns logs", async () => {
   const [proxy] = proxies;
   if (proxy === undefined) throw new Error("expected an endpoint");
   const { policyChanged } = await open(1, [proxy.url]);

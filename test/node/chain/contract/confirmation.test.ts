@@ -11,7 +11,7 @@ import {
   worldOf,
 } from "../confirming.ts";
 
-test("a mandate is confirmed from the block on that is its third, where three are asked for", async () => {
+test("with three confirmations, a mandate is confirmed from its third block on", async () => {
   const world = await worldInTerm1();
   const { chain } = await open(world);
   const started = Number((await chain.read()).block.number);
@@ -28,13 +28,13 @@ test("a mandate is confirmed from the block on that is its third, where three ar
   ]);
 });
 
-test("a node that starts late finds a mandate confirmed by asking, not by waiting", async () => {
+test("a node that starts late finds a mandate confirmed without waiting for new blocks", async () => {
   const world = await worldInTerm1();
   await mine(world, 2);
   expect((await (await open(world)).chain.read()).view.confirmed).toBe(true);
 });
 
-test("where one block is enough, every mandate is confirmed at once, and nothing is asked", async () => {
+test("with one confirmation, every mandate is confirmed at once, without reading older blocks", async () => {
   const world = await worldInTerm1();
   const proxy = await proxyOf(world);
   const { chain } = await open(world, { rpcUrls: [proxy.url], confirmations: 1 });
@@ -43,14 +43,14 @@ test("where one block is enough, every mandate is confirmed at once, and nothing
   expect(proxy.calls.filter(isAboutOlder)).toEqual([]);
 });
 
-test("before the chain has that many blocks, nothing is confirmed", async () => {
+test("no mandate is confirmed while the chain has fewer blocks than the required confirmations", async () => {
   const world = await worldInTerm1();
   const { chain, lines } = await open(world, { confirmations: 1_000 });
   expect((await chain.read()).view.confirmed).toBe(false);
   expect(lines).toEqual([]);
 });
 
-test("where the contract was not deployed yet, nothing is confirmed, and nothing is odd", async () => {
+test("looking back to before the contract's deployment confirms nothing and logs nothing", async () => {
   const world = await worldInTerm1();
   const blocks = Number((await (await open(world)).chain.read()).block.number);
   const { chain, lines } = await open(world, { confirmations: blocks + 1 });
@@ -70,7 +70,7 @@ test("a new mandate is not confirmed though the one before it was", async () => 
   expect(await confirmedBlock(chain)).toMatchObject({ mandate: 2, confirmed: true });
 });
 
-test("a registration in mandate 1 unsettles nothing; it is no part of the roster", async () => {
+test("a registration in mandate 1 leaves the mandate confirmed, because the roster is unchanged", async () => {
   const world = await worldOf({ nodes: 2, genesisSize: 1 });
   await world.register(0);
   await mine(world, 2);
@@ -83,7 +83,7 @@ test("a registration in mandate 1 unsettles nothing; it is no part of the roster
   expect(view.confirmed).toBe(true);
 });
 
-test("a confirmed mandate is asked about no more, and an unconfirmed one once a block", async () => {
+test("a confirmed mandate is not checked again, and an unconfirmed one is checked once per block", async () => {
   const world = await worldInTerm1();
   const proxy = await proxyOf(world);
   const { chain } = await open(world, { rpcUrls: [proxy.url] });
@@ -103,7 +103,7 @@ test("a confirmed mandate is asked about no more, and an unconfirmed one once a 
   expect(asked()).toBe(3);
 });
 
-test("the same block gives the very same view, confirmed or not", async () => {
+test("the same block returns the same view object, confirmed or not", async () => {
   const world = await worldInTerm1();
   const { chain } = await open(world);
   expect(await chain.read()).toBe(await chain.read());
@@ -111,7 +111,7 @@ test("the same block gives the very same view, confirmed or not", async () => {
   expect(await chain.read()).toBe(await chain.read());
 });
 
-test("a chain that goes back behind a mandate's third block unsettles it", async () => {
+test("a rollback to before a mandate's third block makes it unconfirmed again", async () => {
   const world = await worldInTerm1();
   const { chain } = await open(world);
   await mine(world, 2);
@@ -121,7 +121,7 @@ test("a chain that goes back behind a mandate's third block unsettles it", async
   expect(await confirmedBlock(chain)).toMatchObject({ mandate: 1, confirmed: false });
 });
 
-test("a branch on which the same mandate began later unsettles it, though it is no shorter", async () => {
+test("a reorganisation that starts the same mandate later makes it unconfirmed, even at the same height", async () => {
   const world = await worldInTerm1();
   const { chain } = await open(world);
   const started = await chain.read();
@@ -165,7 +165,7 @@ test("a reorganisation that leaves the mandate's own block alone leaves it confi
   expect(after.view.confirmed).toBe(true);
 });
 
-test("an endpoint that keeps no old state settles nothing, and is named once", async () => {
+test("an endpoint without old state confirms nothing, and is logged once", async () => {
   const world = await worldInTerm1();
   const proxy = await proxyOf(world);
   proxy.tamper(prunes);
@@ -177,7 +177,7 @@ test("an endpoint that keeps no old state settles nothing, and is named once", a
   expect(lines).toEqual([
     {
       level: "warn",
-      sentence: "the endpoint cannot say what the contract showed some blocks ago",
+      sentence: "the endpoint cannot read the contract's state at earlier blocks",
       fields: {
         endpoint: expect.stringMatching(/^rpc 1 /),
         reason: "missing trie node",

@@ -1,9 +1,9 @@
 import { keccak256 } from "viem/utils";
 import { expect, test } from "vitest";
-import { registrationOf } from "../../../../node/src/chain/contract/registration.ts";
+import { createRegistration } from "../../../../node/src/chain/contract/registration.ts";
 import { bootKey } from "../../../../node/src/consensus/state/ids.ts";
 
-test("a registration names the quote by its keccak256, and the boot as it is", () => {
+test("a registration contains the quote's keccak256 hash and the boot's fields unchanged", () => {
   const boot = {
     instanceId: "11".repeat(20),
     bootKey: bootKey("0b".repeat(32)),
@@ -11,5 +11,5 @@ test("a registration names the quote by its keccak256, and the boot as it is", (
     peerEndpoint: "127.0.0.1:8181",
   };
   const quote = "040002008100";
-  expect(registrationOf(boot, quote)).toEqual({ ...boot, quoteHash: keccak256(`0x${quote}`) });
+  expect(createRegistration(boot, quote)).toEqual({ ...boot, quoteHash: keccak256(`0x${quote}`) });
 });

@@ -1,11 +1,11 @@
 /** The search for names on a real chain, through endpoints with the limits of real providers. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { tokenNameFinder } from "../../../../node/src/chain/contract/tokenNames.ts";
+import { createTokenNameFinder } from "../../../../node/src/chain/contract/tokenNames.ts";
 import { failover } from "../../../../node/src/chain/endpoints/failover.ts";
 import {
+  createRpcEndpoint,
   type Endpoint,
   RpcRefusal,
-  rpcEndpoint,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { encodeMint } from "../../../../scripts/contracts/tokens.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
@@ -40,7 +40,7 @@ afterAll(() => anvil.stop());
 
 function finderAt(provider: Provider) {
   const { rangeMax = Number.POSITIVE_INFINITY, isPruned, scanRequestsMax = 500 } = provider;
-  const real = rpcEndpoint(anvil.url, 0, 30_000);
+  const real = createRpcEndpoint(anvil.url, 0, 30_000);
   const requests: string[] = [];
   const call: Endpoint["call"] = async (method, params) => {
     requests.push(method);
@@ -51,7 +51,7 @@ function finderAt(provider: Provider) {
     return await real.call(method, params);
   };
   const limits = { pauseMs: 0, scanRequestsMax };
-  const find = tokenNameFinder(failover([{ name: "provider", call }]), contract, limits);
+  const find = createTokenNameFinder(failover([{ name: "provider", call }]), contract, limits);
   async function namesOf(...tokenIds: readonly bigint[]) {
     const names = new Map<bigint, string>();
     const { signal } = new AbortController();

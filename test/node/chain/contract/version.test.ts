@@ -4,9 +4,9 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { contractVersion, identifyContract } from "../../../../node/src/chain/contract/version.ts";
 import {
+  createRpcEndpoint,
   type Endpoint,
   RpcRefusal,
-  rpcEndpoint,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../../../scripts/contracts/membership.ts";
 import { readRoster } from "../../../../scripts/operations/receipts/roster.ts";
@@ -22,7 +22,7 @@ let released: string;
 
 beforeAll(async () => {
   world = await startWorld({ nodes: 1, genesisSize: 1 });
-  rpc = rpcEndpoint(world.anvil.url, 0, patienceMs);
+  rpc = createRpcEndpoint(world.anvil.url, 0, patienceMs);
   const deployment = { kmsRoot: `0x${"11".repeat(20)}`, appId: "22".repeat(20), genesisSize: 3 };
   const deployBy = async (release: "d8055840" | "e48c7c7e") =>
     (await deployMembership(world.anvil, { ...deployment, release })).contract;
@@ -34,7 +34,7 @@ afterAll(() => world?.stop());
 const whyEarlier =
   /it is of an earlier version than 1, .*: run the release that created it, or deploy/;
 
-test("a node ends at once at a contract of before version 1, and says what to do", async () => {
+test("a node refuses a contract older than version 1 at startup, and says what to do", async () => {
   const reason = expect.stringMatching(whyEarlier);
   expect(await faultOf(world.chain(0, { contract: earlier }))).toMatchObject({
     code: "chain.wrongContract",
@@ -42,12 +42,12 @@ test("a node ends at once at a contract of before version 1, and says what to do
   });
 });
 
-test("so do the commands", async () => {
+test("the commands refuse a contract older than version 1", async () => {
   await expect(readRoster(rpc, earlier)).rejects.toThrow(whyEarlier);
   await expect(membershipReader(rpc, earlier).tokenCount()).rejects.toThrow(whyEarlier);
 });
 
-test("a released contract has no version of its own, and is version 1", async () => {
+test("a released contract without VERSION is version 1", async () => {
   expect(await contractVersion(rpc, released)).toBe(1);
   expect(await readRoster(rpc, released)).toMatchObject({ format: 1, mandate: 0 });
 });
@@ -79,7 +79,7 @@ test("a contract of a later version needs a later release", async () => {
   });
 });
 
-test("a contract that refuses everything is another one, even if the endpoint gives no data", async () => {
+test("a contract that reverts every call is not the membership contract, even without revert data", async () => {
   expect(await identifyContract(answering(null), released)).toEqual({
     problem: expect.stringMatching(/^it refuses mandate\(\): expected the address at which/),
   });

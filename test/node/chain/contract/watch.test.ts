@@ -51,12 +51,12 @@ async function readsIn(ms: number): Promise<number> {
   return reads - before;
 }
 
-test("while all is calm the contract is read once a minute", async () => {
+test("the contract is read once a minute while no change is expected", async () => {
   await readsIn(10 * minuteMs);
   expect(await readsIn(60 * minuteMs)).toBe(60);
 });
 
-test("while a change is awaited it is read twice a second, from the first half second on", async () => {
+test("the contract is read twice a second while a change is expected", async () => {
   await readsIn(10 * minuteMs);
   isCalm = false;
   expect(await readsIn(1_000)).toBeGreaterThanOrEqual(1);
@@ -65,7 +65,7 @@ test("while a change is awaited it is read twice a second, from the first half s
   expect(await readsIn(5 * minuteMs)).toBeLessThan(25);
 });
 
-test("an event has it read soon, and strangers who make up events cost little", async () => {
+test("a hint triggers a read soon, and repeated hints are rate-limited", async () => {
   await readsIn(10 * minuteMs);
   watch.hurry();
   expect(await readsIn(500)).toBe(1);
@@ -78,7 +78,7 @@ test("an event has it read soon, and strangers who make up events cost little", 
   expect(reads - before).toBeLessThan(60);
 });
 
-test("an endpoint that does not answer is asked every five seconds, however calm all is", async () => {
+test("an unreachable endpoint is polled every five seconds, even if no change is expected", async () => {
   isAway = true;
   await readsIn(10 * minuteMs);
   expect(await readsIn(minuteMs)).toBe(12);

@@ -23,7 +23,7 @@ const refusal = (code: number, message: string, method = "eth_getBalance") =>
 const spent = refusal(-32_005, "daily request count exceeded, request rate limited");
 const limited = refusal(-32_016, "over rate limit");
 
-test("an endpoint that refuses for reasons of its own is passed over, and not asked first again", async () => {
+test("an endpoint that refuses a call because of its own limits is skipped, and is not called first again", async () => {
   const [first, second] = [endpoint("first", spent), endpoint("second", "0x1")];
   const { call } = failover([first, second]);
   expect(await call("eth_getBalance", [])).toBe("0x1");
@@ -31,20 +31,20 @@ test("an endpoint that refuses for reasons of its own is passed over, and not as
   expect(first.asked).toHaveLength(1);
 });
 
-test("the chain's answer is not asked for again elsewhere, even if it is an error", async () => {
+test("a revert is not retried at another endpoint", async () => {
   const reverted = new RpcRefusal(3, "execution reverted", "0x");
   const [first, second] = [endpoint("first", reverted), endpoint("second", "0x1")];
   await expect(failover([first, second]).call("eth_call", [])).rejects.toBe(reverted);
   expect(second.asked).toEqual([]);
 });
 
-test("while all have too many calls they are asked again, after longer and longer pauses", async () => {
+test("calls are retried with growing pauses while all endpoints are rate-limited", async () => {
   const [first, second] = [endpoint("first", limited), endpoint("second", limited, limited, "0x1")];
   expect(await failover([first, second]).call("eth_getBalance", [])).toBe("0x1");
   expect(pauses()).toEqual([250, 500]);
 });
 
-test("when none can answer, the error names each with its reason", async () => {
+test("the error lists each endpoint's reason when all of them fail", async () => {
   const both = [
     endpoint("first", spent),
     endpoint("second", refusal(-32_600, "Must be authenticated!")),
@@ -59,7 +59,7 @@ test("when none can answer, the error names each with its reason", async () => {
   expect(pauses()).toEqual([]);
 });
 
-test("too long a range for logs is told as such, unless another endpoint takes it", async () => {
+test("a log range that is too long fails with chain.tooLarge, unless another endpoint accepts it", async () => {
   const short = refusal(-32_614, "eth_getLogs is limited to a 5 range", "eth_getLogs");
   const tooLarge = { fault: { code: "chain.tooLarge" } };
   const { call } = failover([endpoint("first", short), endpoint("second", spent)]);

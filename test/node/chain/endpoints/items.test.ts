@@ -16,7 +16,7 @@ const logs = [{ data: "0x", topics: ["0x1", "0x2"] }, { data: "0x01", topics: []
 const empty = '{"result":[]}';
 
 test.each([1, 7, 1_000])(
-  "items are taken as they come, in pieces of %i characters",
+  "list items are passed on as they arrive, in pieces of %i characters",
   async (length) => {
     for (const indent of [0, 2]) {
       const text = JSON.stringify({ jsonrpc: "2.0", id: 1, result: logs }, null, indent);
@@ -30,14 +30,14 @@ test.each([1, 7, 1_000])(
   },
 );
 
-test("what is no list stays as it is", async () => {
+test("a response without a list is returned unchanged", async () => {
   const refusal = JSON.stringify({
     error: { code: -32_000, message: '"result":[{}] is too much' },
   });
   expect(await taken(refusal)).toEqual({ items: [], rest: refusal });
 });
 
-test("an answer of one that ends early, or keeps its reader busy, is refused", async () => {
+test("a response that is truncated or too expensive to parse is refused", async () => {
   await expect(taken('{"result":[{"data":"0x"},')).rejects.toThrow("cut short");
   await expect(taken(`{"result":[{"data":${"[".repeat(40_000)}}]}`)).rejects.toThrow("values");
   await expect(taken(" ".repeat(40_000), { length: 1_000 })).rejects.toThrow("32768 characters");

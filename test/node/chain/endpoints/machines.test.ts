@@ -33,7 +33,7 @@ async function behind(
   return JSON.stringify({ jsonrpc: "2.0", id: 1, result });
 }
 
-test("machines one block apart neither fail a read nor take it back", async () => {
+test("backends one block apart neither fail a read nor return an older block", async () => {
   const world = await startWorld({ nodes: 1, genesisSize: 1 });
   onTestFinished(() => world.stop());
   const proxy = await startRpcProxy(world.anvil.url);

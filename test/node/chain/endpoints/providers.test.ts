@@ -49,7 +49,7 @@ test.each<[string, Tamper]>([
   expect((await chain.read()).view.mandate).toBe(1);
 });
 
-test("a wallet that is a contract has signed if a quorum of endpoints says so", async () => {
+test("a contract wallet's signature is valid if a quorum of endpoints confirms it", async () => {
   const address = `0x${"5a".repeat(20)}`;
   const signed = { address, hash: `0x${"11".repeat(32)}`, signature: "0xABCD" } as const;
   const signatureWith = async (code: string) => {
@@ -67,7 +67,7 @@ test("a wallet that is a contract has signed if a quorum of endpoints says so", 
   for (const code of [reverts, echoes, "0x"]) expect(await signatureWith(code)).toBeNull();
 });
 
-test("a limit on the calls of one second is waited for where all endpoints have one", async () => {
+test("a per-second rate limit is waited out when all endpoints have one", async () => {
   for (const proxy of proxies) proxy.tamper(overRateLimit(2));
   expect(await logs()).not.toEqual([]);
   for (const proxy of proxies) proxy.tamper(overRateLimit(2));
@@ -76,7 +76,7 @@ test("a limit on the calls of one second is waited for where all endpoints have 
   await announce(5);
 });
 
-test("events that a range of blocks lacks for a moment are read by their block's hash", async () => {
+test("events that are briefly missing from a block range are read by block hash", async () => {
   for (const proxy of proxies) proxy.tamper(lateLogs(2));
   await announce(6);
   const block = Number((await lastTransaction(world, chain)).blockNumber);

@@ -1,6 +1,9 @@
 /** The errors of the programs and providers that stand behind RPC endpoints, in their own words. */
 import { expect, test } from "vitest";
-import { type RefusalKind, refusalKind } from "../../../../node/src/chain/endpoints/refusals.ts";
+import {
+  classifyRefusal,
+  type RefusalKind,
+} from "../../../../node/src/chain/endpoints/refusals.ts";
 
 const [call, send, logs, receipt, count] = [
   "eth_call",
@@ -142,11 +145,11 @@ const rows: readonly Row[] = [
 
 for (const [from, method, code, message, kind, status = 200] of rows) {
   test(`${from} refuses ${method} with "${message}": ${kind}`, () => {
-    expect(refusalKind({ code, message, revertData: null, method, status })).toBe(kind);
+    expect(classifyRefusal({ code, message, revertData: null, method, status })).toBe(kind);
   });
 }
 
-test("an error with the data of a revert is the chain's answer, whatever its words", () => {
+test("an error with revert data counts as the chain's result, whatever its message", () => {
   const refused = { code: -32_000, message: "daily special", method: "eth_call", status: 200 };
-  expect(refusalKind({ ...refused, revertData: "0x" })).toBe("answer");
+  expect(classifyRefusal({ ...refused, revertData: "0x" })).toBe("answer");
 });

@@ -2,9 +2,9 @@ import { setGlobalProxyFromEnv } from "node:http";
 import { createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import {
+  createRpcEndpoint,
   type Endpoint,
   RpcRefusal,
-  rpcEndpoint,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally } from "../../../support/servers.ts";
@@ -18,14 +18,14 @@ async function endpointOf(serve: (socket: Socket) => void): Promise<Endpoint> {
     serve(socket);
   });
   const port = await listenLocally(server);
-  return rpcEndpoint(`http://user:secret@127.0.0.1:${port}/v3/${apiKey}`, 0, patienceMs);
+  return createRpcEndpoint(`http://user:secret@127.0.0.1:${port}/v3/${apiKey}`, 0, patienceMs);
 }
 
 const http = (body: string, headers = "") =>
   `HTTP/1.1 200 OK\r\ncontent-length: ${Buffer.byteLength(body)}\r\n${headers}\r\n${body}`;
 const result = (value: unknown) => http(JSON.stringify({ jsonrpc: "2.0", id: 1, result: value }));
 
-test("a connection that the endpoint closed while it was idle is not taken for a failure", async () => {
+test("an idle connection that the endpoint closed does not fail the call", async () => {
   let connections = 0;
   const endpoint = await endpointOf((socket) => {
     connections += 1;
@@ -46,7 +46,7 @@ test("an endpoint that closes every connection is unreachable", async () => {
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(/eth_chainId: .*ECONNRESET/);
 });
 
-test("where the environment names a proxy, endpoints are asked through it", async () => {
+test("endpoints are called through the proxy that the environment names", async () => {
   const asked: string[] = [];
   const proxy = createServer((socket) => {
     socket.on("data", (data) => {
@@ -56,26 +56,26 @@ test("where the environment names a proxy, endpoints are asked through it", asyn
   });
   const port = await listenLocally(proxy);
   onTestFinished(setGlobalProxyFromEnv({ http_proxy: `http://127.0.0.1:${port}` }));
-  const endpoint = rpcEndpoint("http://chain.invalid/v3", 0, patienceMs);
+  const endpoint = createRpcEndpoint("http://chain.invalid/v3", 0, patienceMs);
   expect(await endpoint.call("eth_chainId", [])).toBe("0x1");
   expect(asked).toEqual(["POST http://chain.invalid/v3 HTTP/1.1"]);
 });
 
-test("an answer cut short is unreachable, not half believed", async () => {
+test("a truncated response makes the endpoint unreachable", async () => {
   const endpoint = await endpointOf((socket) => {
     socket.on("data", () => socket.end('HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\n{"result":1'));
   });
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(/eth_chainId: aborted/);
 });
 
-test("an endpoint that changes the protocol keeps nobody waiting", async () => {
+test("a 101 Switching Protocols response fails the call at once", async () => {
   const upgrade =
     "HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: other\r\n\r\n";
   const endpoint = await endpointOf((socket) => socket.on("data", () => socket.write(upgrade)));
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow("without an HTTP answer");
 });
 
-test("an endless answer is cut off", async () => {
+test("an endless response is cut off", async () => {
   const chunk = `100000\r\n${"a".repeat(0x100000)}\r\n`;
   const endpoint = await endpointOf((socket) => {
     const pour = () => {
@@ -90,7 +90,7 @@ test("an endless answer is cut off", async () => {
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow("exceeds 2097152 bytes");
 });
 
-test("an answer that would take long to read is not read", async () => {
+test("a response with too many JSON values is not parsed", async () => {
   const [block, brackets] = [Array.from({ length: 20_000 }, () => `0x${"ab".repeat(32)}`), "[],"];
   const answers = [result(block), http(`{"result":[${brackets.repeat(40_000)}0]}`)];
   const endpoint = await endpointOf((socket) => {
@@ -100,7 +100,7 @@ test("an answer that would take long to read is not read", async () => {
   await expect(endpoint.call("eth_call", [])).rejects.toThrow("has more than 32768 values");
 });
 
-test("a refusal keeps its code, its words and the revert data, however deep that lies", async () => {
+test("an RPC error keeps its code, message and revert data, even if the data is nested", async () => {
   const errors = [
     { code: 3, message: "execution reverted", data: "0xabcd" },
     { code: -32_000, message: "reverted", data: { data: "0xabcd" } },
@@ -119,7 +119,7 @@ test("a refusal keeps its code, its words and the revert data, however deep that
   }
 });
 
-test("neither credentials nor the path, which may hold a key, are in any message", async () => {
+test("error messages contain neither the credentials nor the path, which may hold a key", async () => {
   const endpoint = await endpointOf((socket) => socket.destroy());
   const error: unknown = await endpoint.call("eth_chainId", []).catch((reason: unknown) => reason);
   expect(`${endpoint.name} ${String(error)} ${JSON.stringify(error)}`).not.toMatch(/secret|v3|key/);
@@ -131,14 +131,14 @@ test.each([
   ["a page", "404 Not Found", "<html><title>404</title>\n<p>no page", '"404 no page"'],
   ["JSON of its own", "429 Too Many", '{"message":"slow down"}', '"{"message":"slow down"}"'],
   ["nothing", "301 Moved", "", "nothing"],
-])("%s instead of JSON-RPC is told with the status", async (_, status, body, told) => {
+])("%s instead of JSON-RPC is reported with the HTTP status", async (_, status, body, told) => {
   const head = `HTTP/1.1 ${status}\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n`;
   const endpoint = await endpointOf((socket) => socket.on("data", () => socket.end(head + body)));
   const expected = `eth_chainId: status ${status.slice(0, 3)}, and no JSON-RPC: ${told}`;
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(expected);
 });
 
-test("an answer that repeats the URL, or has no end, tells no key and is cut short", async () => {
+test("a response that repeats the URL or is very long is redacted and truncated in the error", async () => {
   const body = `no /v3/${apiKey} for user:secret ${"and so on ".repeat(1_000)}`;
   const endpoint = await endpointOf((socket) => socket.on("data", () => socket.end(http(body))));
   const error: unknown = await endpoint.call("eth_chainId", []).catch((reason: unknown) => reason);
@@ -147,7 +147,7 @@ test("an answer that repeats the URL, or has no end, tells no key and is cut sho
   expect(String(error).length).toBeLessThan(300);
 });
 
-test("a key that the endpoint repeats when it refuses it is not passed on", async () => {
+test("an API key that the endpoint repeats in its error is redacted", async () => {
   const message = `project ${apiKey} has had its share for today`;
   const endpoint = await endpointOf((socket) =>
     socket.on("data", () => socket.write(http(JSON.stringify({ error: { code: 1, message } })))),
@@ -157,7 +157,7 @@ test("a key that the endpoint repeats when it refuses it is not passed on", asyn
   );
 });
 
-test("a list of any length can be taken item by item, as far as it is wanted", async () => {
+test("a list of any length can be read item by item, and the reader may stop early", async () => {
   const logs = Array.from({ length: 20_000 }, (_, at) => ({ data: "0x".padEnd(200, "0"), at }));
   const endpoint = await endpointOf((socket) =>
     socket.on("data", () => socket.write(result(logs))),

@@ -9,12 +9,12 @@ import {
   createCheckpointSignerRecoverer,
 } from "../../../../node/src/chain/signed/checkpointTypedData.ts";
 import { hash } from "../../../../node/src/consensus/state/ids.ts";
-import { walletOf } from "../../../../node/src/tee/own/wallet.ts";
+import { createWallet } from "../../../../node/src/tee/own/wallet.ts";
 
 const contract = { chainId: 31_337, contract: `0x${"c0".repeat(20)}`, contractVersion: 2 };
 const privateKey = `0x${"17".repeat(32)}` as const;
 const account = privateKeyToAccount(privateKey);
-const wallet = walletOf(Buffer.from(privateKey.slice(2), "hex"));
+const wallet = createWallet(Buffer.from(privateKey.slice(2), "hex"));
 const checkpoint = {
   beginning: hash("be".repeat(32)),
   index: 9_000,
@@ -29,7 +29,7 @@ test("a checkpoint is EIP-712 as other wallets sign it, byte for byte", async ()
   expect(await sign(checkpoint)).toBe(await account.signTypedData(typed));
 });
 
-test("what is signed can be computed without a wallet", () => {
+test("a checkpoint's hash can be computed without a wallet", () => {
   const hashed = Buffer.from(checkpointHash(contract, checkpoint)).toString("hex");
   expect(`0x${hashed}`).toBe(hashTypedData(checkpointTypedData(contract, checkpoint)));
 });
@@ -52,7 +52,7 @@ test("the signer is recovered from the checkpoint that it signed, and from no ot
   expect(await elsewhere(checkpoint, signature)).not.toBe(wallet.address);
 });
 
-test("checkpoints out of range are nobody's", async () => {
+test("out-of-range checkpoints recover no signer", async () => {
   const signature = await sign(checkpoint);
   for (const value of [-1, 1.5, Number.NaN, 2 ** 60]) {
     expect(await recover({ ...checkpoint, index: value }, signature)).toBeNull();

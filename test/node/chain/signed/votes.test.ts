@@ -9,12 +9,12 @@ import {
   voteTypedData,
 } from "../../../../node/src/chain/signed/votes.ts";
 import { mandate, memberId } from "../../../../node/src/consensus/state/ids.ts";
-import { walletOf } from "../../../../node/src/tee/own/wallet.ts";
+import { createWallet } from "../../../../node/src/tee/own/wallet.ts";
 
 const contract = { chainId: 31_337, contract: `0x${"c0".repeat(20)}`, contractVersion: 2 };
 const privateKey = `0x${"17".repeat(32)}` as const;
 const account = privateKeyToAccount(privateKey);
-const wallet = walletOf(Buffer.from(privateKey.slice(2), "hex"));
+const wallet = createWallet(Buffer.from(privateKey.slice(2), "hex"));
 const deposed = memberId(`0x${"1e".repeat(20)}`);
 const statement = {
   kind: "no-confidence",
@@ -55,7 +55,7 @@ test("the signer is recovered from the statement that it signed, and from no oth
   expect(await elsewhere(statement, signature)).not.toBe(wallet.address);
 });
 
-test("what the contract would not count is no signature here either", async () => {
+test("a signature that the contract would reject recovers no signer", async () => {
   const signature = await sign(statement);
   const [r, s, v] = [signature.slice(2, 66), signature.slice(66, 130), signature.slice(130)];
   const highS = (groupOrder - BigInt(`0x${s}`)).toString(16).padStart(64, "0");
@@ -73,7 +73,7 @@ test("what the contract would not count is no signature here either", async () =
   for (const text of malformed) expect(await recover(statement, text)).toBeNull();
 });
 
-test("statements out of range are nobody's", async () => {
+test("out-of-range votes recover no signer", async () => {
   const signature = await sign(statement);
   for (const value of [-1, 1.5, Number.NaN, 2 ** 60]) {
     expect(await recover({ ...statement, mandate: mandate(value) }, signature)).toBeNull();
@@ -96,7 +96,7 @@ test("recovering never throws, whatever the text", async () => {
   );
 });
 
-test("signatures are packed ascending by slot, one a slot, whatever order they came in", () => {
+test("signatures are packed in slot order, one per slot, whatever order they came in", () => {
   const signatureOf = (slot: number) => `0x${slot.toString(16).padStart(130, "0")}`;
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 255 }), { maxLength: 40 }), (slots) => {

@@ -3,7 +3,7 @@ import { watchFunds } from "../../../../node/src/chain/wallet/funds.ts";
 import { memberId } from "../../../../node/src/consensus/state/ids.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
-test("what failed is told until nothing of the kind has failed for half a minute", async () => {
+test("a failure is reported until none has occurred for half a minute", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const funds = watchFunds({
@@ -12,15 +12,15 @@ test("what failed is told until nothing of the kind has failed for half a minute
     currentFees: async () => ({ maxFeePerGas: 10n ** 9n, maxPriorityFeePerGas: 1n }),
     log: recordingLog().log,
   });
-  await funds.look();
+  await funds.checkBalance();
   expect([funds.balance(), funds.problem()]).toEqual([1, null]);
-  funds.noteFailure("nobody takes it");
-  funds.noteCeiling("it is dear");
-  await funds.look();
+  funds.recordFailure("nobody takes it");
+  funds.recordFeeCap("it is dear");
+  await funds.checkBalance();
   vi.advanceTimersByTime(29_000);
-  await funds.look();
+  await funds.checkBalance();
   expect(funds.problem()).toBe("nobody takes it; it is dear");
   vi.advanceTimersByTime(31_000);
-  await funds.look();
+  await funds.checkBalance();
   expect(funds.problem()).toBeNull();
 });

@@ -48,7 +48,7 @@ const lost: Tamper = async ({ method, params }, answer) =>
 const handedOver = ({ calls }: RpcProxy) =>
   calls.filter(({ method }) => method === "eth_sendRawTransaction").length;
 
-test("transactions that an endpoint took and lost are handed over again, and fill the gap", async () => {
+test("transactions that an endpoint accepted and lost are sent again, and fill the nonce gap", async () => {
   const world = await worldOfOne();
   const { announce } = await memberOf(world);
   world.proxy.tamper(lost);
@@ -58,7 +58,7 @@ test("transactions that an endpoint took and lost are handed over again, and fil
   await Promise.all([first, announce(2)]);
 });
 
-test("one that nobody waits for any more is replaced, at a bid that does not climb without end", async () => {
+test("an overdue transaction is replaced, with a bounded fee", async () => {
   const world = await worldOfOne();
   const { announce } = await memberOf(world, { minedTimeoutMs: 1 });
   await world.anvil.rpc("evm_setAutomine", [false]);
@@ -78,7 +78,7 @@ test("one that nobody waits for any more is replaced, at a bid that does not cli
   for (const { maxFeePerGas } of bids) expect(Number(maxFeePerGas)).toBeLessThanOrEqual(5 * market);
 });
 
-test("while eight wait for a block no more are sent, and that is said", async () => {
+test("a ninth transaction fails with chain.congested while eight are unmined", async () => {
   const world = await worldOfOne();
   const { chain, announce } = await memberOf(world);
   await world.anvil.rpc("evm_setAutomine", [false]);
@@ -92,7 +92,7 @@ test("while eight wait for a block no more are sent, and that is said", async ()
   expect(chain.funds.problem()).toBeNull();
 });
 
-test("no transaction may cost more than the ceiling; where prices are higher, that is said", async () => {
+test("no transaction may cost more than the fee cap, and higher prices are reported", async () => {
   const world = await worldOfOne();
   const { log, lines } = recordingLog();
   const { chain, announce } = await memberOf(world, { transactionCostMax: 10n ** 12n, log });
@@ -103,7 +103,7 @@ test("no transaction may cost more than the ceiling; where prices are higher, th
   expect(lines.map(({ sentence }) => sentence).join()).toMatch(ceiling);
 });
 
-test("a wallet that runs dry says so while it still pays for some changes of leader", async () => {
+test("a low balance is reported while the wallet can still pay for some leader changes", async () => {
   const world = await worldOfOne();
   const wallet = world.enclaves[0]?.wallet.address;
   const { log, lines } = recordingLog();

@@ -50,7 +50,7 @@ test("11.1 a pending node's acks do not count", () => {
   expect(cluster.replica(a).commitIndex).toBe(1);
 });
 
-test("11.1 a pending node makes no promise, and none of it would count", () => {
+test("11.1 a pending node makes no promise, and a promise from it would not count", () => {
   const learner = registered(d, waiting(d), [a]);
   const asked = step(learner, hear(a, prepareOf(view)));
   expect(messagesOf(asked.effects, "refusal", a)).toMatchObject([{ reason: "recovering" }]);
@@ -60,7 +60,7 @@ test("11.1 a pending node makes no promise, and none of it would count", () => {
   expect(step(told, hear(b, promiseOf(view))).replica.leadership?.stage).toBe("starting");
 });
 
-test("11.1 a pending node does not vote, and no vote of it counts", () => {
+test("11.1 a pending node does not vote, and a vote from it does not count", () => {
   const learner = registered(d, waiting(d), [a, b, c]);
   const told = takeAll(learner, [tick(9_900), hear(b, reportOf(1)), tick(10_000)]);
   expect(ofKind(told.effects, "sign-vote")).toEqual([]);
@@ -92,7 +92,7 @@ test("11.2 the leader asks to admit a node that holds what was committed one sus
   ]);
 });
 
-test("11.2 a pending node that restarted is admitted by the boot that it registers anew", () => {
+test("11.2 a pending node that restarted is admitted with its newly registered boot", () => {
   const cluster = withLearner();
   cluster.start(d2, cluster.crash(d));
   cluster.show(waiting(d));

@@ -76,7 +76,7 @@ const kindOf = ({ message }: Send) => message.kind;
 const fetched = (after: readonly Entry[], ...entries: readonly Entry[]) =>
   ({ kind: "fetched", term: term(3), after: lastOf(after), entries }) as const;
 
-test("4.9 the later last term makes a log greater than a longer one of an earlier term", () => {
+test("4.9 a log with a later last term is greater than a longer log with an earlier one", () => {
   const { effects } = takeAll(gatheringIn3(), [
     hear(b, promiseOf(view3, holds(longer))),
     hear(c, promiseOf(view3, holds(later))),
@@ -85,7 +85,7 @@ test("4.9 the later last term makes a log greater than a longer one of an earlie
   expect(sent?.to).toEqual(c);
 });
 
-test("4.9 of logs with the same last term the longer one is greater", () => {
+test("4.9 the longer of two logs with the same last term is greater", () => {
   const { effects } = takeAll(gatheringIn3(), [
     hear(c, promiseOf(view3, holds(longer.slice(0, 2)))),
     hear(b, promiseOf(view3, holds(longer))),
@@ -93,7 +93,7 @@ test("4.9 of logs with the same last term the longer one is greater", () => {
   expect(messagesOf(effects, "fetch", b)).toHaveLength(1);
 });
 
-test("4.9 the leader fetches from its own commit index on, beside its own log", () => {
+test("4.9 the leader fetches from its own commit index on, and keeps the entries apart from its own log", () => {
   const asked = takeAll(gatheringIn3(), [
     hear(b, promiseOf(view3, holds(longer))),
     hear(c, promiseOf(view3, holds(later))),
@@ -112,7 +112,7 @@ test("4.9 the leader fetches from its own commit index on, beside its own log", 
   expect(all.replica.log.shared.slice(0, 3)).toEqual(later);
 });
 
-test("4.9 what its holder has compacted is fetched from what the leader holds, though it knew less to be committed", () => {
+test("4.9 the leader retries a fetch from a later index if the holder has compacted the requested entries", () => {
   const asked = takeAll(gatheringIn3(), [
     hear(b, promiseOf(view3, { ...holds(longer), commitIndex: 3 })),
     hear(c, promiseOf(view3, holds(first))),
@@ -165,14 +165,14 @@ test.each([
   expect(enough.log.shared.slice(0, 3)).toEqual(longer.slice(0, 3));
 });
 
-test("4.10 a promise whose log was set aside makes no quorum any more", () => {
+test("4.10 a promise whose log was set aside no longer counts towards a quorum", () => {
   const failed = step(fetching(), hear(c, { kind: "fetch-failed", term: term(3) })).replica;
   const again = step(failed, hear(c, promiseOf(view3, holds(later)))).replica;
   expect(again.leadership?.stage).toBe("gathering");
   expect(again.log.last).toEqual(lastOf(longer.slice(0, 3)));
 });
 
-test("4.10 after four suspicion times a log that was set aside is tried again", () => {
+test("4.10 a log that was set aside is retried after four suspicion times", () => {
   const failed = step(fetching(), { kind: "disconnected", boot: c }).replica;
   expect(ofKind(takeAll(failed, [tick(3_900)]).effects, "send").map(kindOf)).not.toContain("fetch");
   const again = takeAll(failed, [tick(3_900), tick(4_000)]);

@@ -8,7 +8,7 @@ import { a, a2, b, b2, c, c2 } from "../boots.ts";
 import { coldAfter, genesisOf, ofKind, rosterOfBoots, viewOf } from "../support.ts";
 import { serving } from "./cluster.ts";
 
-test("10.8 members do not go on from logs that end before the anchor which they see themselves", () => {
+test("10.8 members refuse a cold start from logs that end before the anchor in their own view", () => {
   const roster = rosterOfBoots([a, b, c]);
   const cluster = serving([a, b, c]);
   const old = [a, b, c].map((one) => cluster.crash(one));

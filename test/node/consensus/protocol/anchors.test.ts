@@ -70,7 +70,7 @@ test("10.8 a log that holds the anchor, at its index and root, is adopted", () =
   expect(stageOf(coldStart(anchored(4), { entries: log }, log))).toBe("starting");
 });
 
-test("10.8 a log that ends before the anchor is refused, and it is said how much it lacks", () => {
+test("10.8 a log that ends before the anchor is refused, and the number of missing entries is logged", () => {
   const short = log.slice(0, 2);
   const refused = coldStart(anchored(4), { entries: short }, short);
   expect(stageOf(refused)).toBe("gathering");
@@ -90,7 +90,7 @@ test("10.8 a log with another root at the anchor's index is refused, however lon
   expect(ofKind(refused.effects, "note")).toMatchObject([{ event: "rollback-detected" }]);
 });
 
-test("10.8 what is fetched is judged together with what the leader has", () => {
+test("10.8 fetched entries are checked against the anchor together with the leader's own", () => {
   const fetched = { kind: "fetched", term: term(5), after: origin, entries: log } as const;
   const wanting = coldStart(anchored(3), { entries: log.slice(0, 1) }, log).replica;
   expect(wanting.leadership?.stage).toBe("fetching");
@@ -101,7 +101,7 @@ test("10.8 what is fetched is judged together with what the leader has", () => {
   expect(refused).toMatchObject({ leadership: { stage: "gathering" }, log: { last: origin } });
 });
 
-test("10.8 a promise that brings the missing entries is welcome later", () => {
+test("10.8 a later promise that brings the missing entries is accepted", () => {
   const [short, view] = [log.slice(0, 2), anchored(4)];
   const refused = coldStart(view, { entries: short }, short).replica;
   const more = promiseOf(view, { status: "recovering", last: lastOf(log) });
@@ -112,7 +112,7 @@ test("10.8 a promise that brings the missing entries is welcome later", () => {
   expect(step(wanting, hear(c, fetched)).replica.leadership?.stage).toBe("starting");
 });
 
-test("10.8 a refused cold start is asked for anew once other boots have answered", () => {
+test("10.8 a refused cold start is requested again once other boots have responded", () => {
   const short = log.slice(0, 2);
   const refused = coldStart(anchored(4), { entries: short }, short).replica;
   const said = reportOf(5, { status: "recovering", last: lastOf(short) });
@@ -128,7 +128,7 @@ test("10.8 a refused cold start is asked for anew once other boots have answered
   ]);
 });
 
-test("10.8 an anchor from before the first entry kept is judged by length", () => {
+test("10.8 an anchor from before the first retained entry is checked by length only", () => {
   const base = log.slice(0, 3);
   const snapshot = {
     at: lastOf(base),
@@ -144,7 +144,7 @@ test("10.8 an anchor from before the first entry kept is judged by length", () =
   expect(stageOf(coldStart(anchored(4), own, log))).toBe("starting");
 });
 
-test("10.8 a start that is not cold is not held against the anchor", () => {
+test("10.8 a takeover that is not a cold start is not checked against the anchor", () => {
   const view = { ...viewOf(before, 2, bootOf(0)), anchor: anchored(4).anchor };
   const leader = restarted(a, { entries: log.slice(0, 1) }, view, [bootOf(1), bootOf(2)]);
   const promise = promiseOf(view, { last: lastOf(log.slice(0, 1)) });

@@ -20,7 +20,7 @@ function removals(cluster: Cluster, by = a) {
   return ofKind(cluster.effects(by), "submit-removal").map(({ member }) => member);
 }
 
-test("2.4 the ack of a boot that the leader refuses counts, as long as it comes", () => {
+test("2.4 an ack counts even if the leader's attestation refuses its boot", () => {
   const cluster = serving([a, b, c]);
   cluster.crash(c);
   cluster.take(a, refusing(b));
@@ -29,7 +29,7 @@ test("2.4 the ack of a boot that the leader refuses counts, as long as it comes"
   expect(cluster.replica(a).commitIndex).toBe(2);
 });
 
-test("2.4 a follower that refuses its leader's boot acknowledges it all the same", () => {
+test("2.4 a follower acknowledges entries even if its attestation refuses the leader's boot", () => {
   const cluster = serving([a, b, c]);
   cluster.crash(c);
   cluster.take(b, refusing(a));
@@ -38,7 +38,7 @@ test("2.4 a follower that refuses its leader's boot acknowledges it all the same
   expect(cluster.replica(a).commitIndex).toBe(2);
 });
 
-test("2.4 promises go to a leader that is refused, and count from boots that it refuses", () => {
+test("2.4 promises are sent and counted even between boots that attestation refuses", () => {
   const cluster = serving([a, b, c]);
   cluster.crash(c);
   cluster.take(a, refusing(b));
@@ -60,7 +60,7 @@ test("2.4 the vote of a member whose boot is refused counts", () => {
   expect(cluster.replica(b).suspicion.votes.get(c.member)?.message).toEqual(vote);
 });
 
-test("11.11 a member is not removed for a boot that speaks for it no more", () => {
+test("11.11 a member is not removed because of a refused boot that is no longer its valid one", () => {
   const cluster = serving([a, b, c]);
   const disk = cluster.crash(c);
   const again = bootOf(2, 2);
@@ -75,7 +75,7 @@ test("11.11 a member is not removed for a boot that speaks for it no more", () =
   expect(removals(cluster)).toEqual([c.member]);
 });
 
-test("11.11 what is refused no longer is forgotten", () => {
+test("11.11 a boot that is no longer refused causes no removal", () => {
   const cluster = serving([a, b, c]);
   for (const one of [a, b]) cluster.take(one, refusing(c));
   for (const one of [a, b]) cluster.take(one, refusing());
@@ -83,7 +83,7 @@ test("11.11 what is refused no longer is forgotten", () => {
   expect(removals(cluster)).toEqual([]);
 });
 
-test("11.9 a refused boot is not in touch: nobody goes whom the rest would need for a quorum", () => {
+test("11.9 a refused boot counts as unreachable, so no member that the quorum needs is removed", () => {
   const removedBy = (...refused: readonly Boot[]) => {
     const cluster = serving([a, b, c, d]);
     for (const one of [a, b, c]) cluster.take(one, refusing(...refused));
@@ -94,7 +94,7 @@ test("11.9 a refused boot is not in touch: nobody goes whom the rest would need 
   expect(removedBy(d)).toEqual([d.member]);
 });
 
-test("11.9 a leader that refuses its quorum has lost touch with it", () => {
+test("11.9 a leader that refuses the boots of its quorum has lost that quorum", () => {
   const cluster = serving([a, b, c]);
   cluster.pass(300);
   cluster.take(a, refusing(b, c));
@@ -103,7 +103,7 @@ test("11.9 a leader that refuses its quorum has lost touch with it", () => {
   expect(cluster.replica(a).leadership?.quorumAwakeMs).toBe(lastMs);
 });
 
-test("11.9 a refused boot is nobody's successor", () => {
+test("11.9 a refused boot is never chosen as successor", () => {
   const successorNamedBy = (one: Boot, refused: readonly Boot[]) => {
     const cluster = serving([a, b, c]);
     cluster.crash(a);
@@ -145,7 +145,7 @@ test("11.9 a cold start waits for a refused boot as for a silent one", () => {
   expect(ofKind(cluster.effects(a2), "cold-start")[0]).toMatchObject({ bootKeys });
 });
 
-test("11.10 a leader whose own boot is refused hands over, to a member that is not", () => {
+test("11.10 a leader whose own boot is refused hands over to a member that is not refused", () => {
   const cluster = serving([a, b, c]);
   cluster.pass(300);
   cluster.take(a, refusing(a, b));

@@ -49,13 +49,13 @@ test("8.15 a member votes against a first leader that is absent after two suspic
 test.each([
   ["its own start or attestation", b],
   ["the exchange of quotes with the leader", a],
-])("8.15 the timeout stands still during %s", (_name, boot) => {
+])("8.15 the timeout is paused during %s", (_name, boot) => {
   expect(firstActionMs(follower, at({ 500: [attesting(boot)], 20500: [attesting()] }))).toBe(
     22_100,
   );
 });
 
-test("8.15 the attestation of another follower does not excuse the leader", () => {
+test("8.15 the attestation of another follower does not extend the leader's timeout", () => {
   expect(firstActionMs(follower, at({ 0: [attesting(c)] }))).toBe(2_100);
 });
 

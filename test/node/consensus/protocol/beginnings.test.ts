@@ -55,7 +55,7 @@ const other = chain([
   [1, command(2)],
 ]);
 
-test("2.6 a beginning is named by the one before, its mandate, and its boots in slot order", () => {
+test("2.6 a beginning is the hash of the previous beginning, its mandate, and its boots in slot order", () => {
   const parts = { former: genesis, mandate: mandate(258), roster };
   const keys = [a, b, c].map((one) => Buffer.from(one.bootKey, "hex"));
   const since = Buffer.from("0000000000000102", "hex");
@@ -70,7 +70,7 @@ test("2.6 a beginning is named by the one before, its mandate, and its boots in 
   for (const one of others) expect(hashBeginning(one, sha256)).not.toBe(name);
 });
 
-test("2.6 a log began with its last cold term-start, or else with its first", () => {
+test("2.6 a log's beginning is that of its last cold term-start, or else of its first term-start", () => {
   const cold = coldAfter(view, [a2, b2, c2], 3);
   const [, beginning = noHash] = cold.beginnings;
   // The second beginning came to nothing: the next term continues the log of the genesis.
@@ -82,7 +82,7 @@ test("2.6 a log began with its last cold term-start, or else with its first", ()
   expect(membership).toMatchObject({ beginning, newestBeginning: beginning });
 });
 
-test("2.7 a promise whose log began elsewhere does not count, however great that log is", () => {
+test("2.7 a promise whose log has an unknown beginning does not count, however great that log is", () => {
   const second = viewOf(roster, 2, b);
   const leader = synced(registered(b, second, [a, c])).replica;
   const said = { last: lastOf(other), beginning: madeUp, commitIndex: 2 };
@@ -94,7 +94,7 @@ test("2.7 a promise whose log began elsewhere does not count, however great that
   expect(messagesOf(two.effects, "fetch")).toHaveLength(1);
 });
 
-test("2.7 nor does the leader's own, which it replaces by one that counts", () => {
+test("2.7 the leader replaces its own log if that has an unknown beginning", () => {
   const second = viewOf(roster, 2, b);
   const astray = synced(restarted(b2, { entries: other }, second, [a, c])).replica;
   const told = takeAll(astray, [
@@ -111,7 +111,7 @@ test("2.7 nor does the leader's own, which it replaces by one that counts", () =
 const follower = registered(b, view, [a, c]);
 const fromElsewhere = appendOf(view, { beginning: madeUp, entries: other, commitIndex: 2 });
 
-test("5.8 no entry is taken from a leader whose log began with what one's own view lacks", () => {
+test("5.8 a follower accepts no entries from a leader whose log's beginning is missing in its view", () => {
   const { replica, effects } = step(follower, hear(a, fromElsewhere));
   const refusals = messagesOf(effects, "refusal", a);
   expect(refusals).toMatchObject([{ term: 1, reason: "unknown-beginning" }]);
@@ -119,7 +119,7 @@ test("5.8 no entry is taken from a leader whose log began with what one's own vi
   expect(ofKind(effects, "persist")).toEqual([]);
 });
 
-test("5.8 a follower whose view is behind looks at the contract first", () => {
+test("5.8 a follower whose view is behind refreshes it first", () => {
   const cold = coldAfter(view, [a2, b2, c2], 2);
   const beginning = cold.beginnings.at(-1) ?? noHash;
   const word = hear(a2, appendOf(cold, { beginning, entries: log }));
@@ -150,7 +150,7 @@ const chunkOf = (entries: typeof log): SnapshotChunk => {
   };
 };
 
-test("5.8 no snapshot is taken of such a log either", () => {
+test("5.8 a follower accepts no snapshot of a log with an unknown beginning", () => {
   const refused = step(follower, hear(a, chunkOf(other)));
   expect(messagesOf(refused.effects, "refusal", a)).toMatchObject([
     { reason: "unknown-beginning" },
@@ -171,7 +171,7 @@ function misled(snapshot: boolean): Replica {
 test.each([
   { holds: "entries alone", snapshot: false, reason: "misled" },
   { holds: "a snapshot", snapshot: true, reason: "invariant" },
-])("5.8 who committed in a cluster that never was ends: $reason with $holds", (of) => {
+])("5.8 a replica that committed entries in a made-up cluster halts: $reason with $holds", (of) => {
   const { effects } = step(misled(of.snapshot), hear(a, appendOf(view, { entries: log })));
   const [halt] = ofKind(effects, "halt");
   expect(halt).toMatchObject({ reason: of.reason });
@@ -197,7 +197,7 @@ test("10.9 a cold start begins once the chain has confirmed it", () => {
   expect(step(gathered.replica, see(cold)).replica.leadership?.stage).toBe("starting");
 });
 
-test("10.9 a member promises in it only once its own view has it confirmed", () => {
+test("10.9 a member promises in a cold start only once its own view shows it confirmed", () => {
   const early = { ...cold, confirmed: false };
   const member = restarted(b2, { entries: log }, early, [a2, c2]);
   const asked = step(member, hear(a2, prepareOf(cold)));
@@ -208,7 +208,7 @@ test("10.9 a member promises in it only once its own view has it confirmed", () 
   expect(messagesOf(confirmed.effects, "promise")).toHaveLength(1);
 });
 
-test("10.9 nor does it in a genesis that may be taken back", () => {
+test("10.9 a member does not promise in a genesis that may still be reverted", () => {
   const member = registered(b, { ...view, confirmed: false }, [a, c]);
   const asked = step(member, hear(a, prepareOf(view)));
   expect(messagesOf(asked.effects, "promise")).toEqual([]);
@@ -216,7 +216,7 @@ test("10.9 nor does it in a genesis that may be taken back", () => {
   expect(messagesOf(confirmed.effects, "promise")).toHaveLength(1);
 });
 
-test("10.9 it goes on only with the log that it follows, or else begins anew", () => {
+test("10.9 a cold start continues only with the log that it follows, or else is requested again", () => {
   const empty = coldAfter({ ...view, beginnings: [] }, [a2, b2, c2], 2);
   const shown = { ...empty, beginnings: [genesis, ...empty.beginnings] };
   const leader = synced(restarted(a2, { entries: log }, shown, [b2, c2])).replica;

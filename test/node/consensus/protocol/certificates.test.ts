@@ -46,7 +46,7 @@ const own = (self: Boot, of: Checkpoint = checkpoint) => {
 const certificateOf = ({ certification }: Replica) => certification.certificate;
 const member = registered(b, view, [a, c]);
 
-test("12.7 a quorum of the roster's signatures is the certificate, in slot order", () => {
+test("12.7 the signatures of a quorum form the certificate, in slot order", () => {
   const alone = takeAll(member, [own(b)]).replica;
   expect(certificateOf(alone)).toBeNull();
   expect(certificateOf(step(alone, vouch(a)).replica)).toEqual({
@@ -55,7 +55,7 @@ test("12.7 a quorum of the roster's signatures is the certificate, in slot order
   });
 });
 
-test("12.7 signatures for different checkpoints, of non-members and of the revoked do not add up", () => {
+test("12.7 signatures for different checkpoints, from non-members or from revoked members do not add up", () => {
   const revoking = step(member, see({ ...view, revoked: [c.member] })).replica;
   const apart = [own(b), vouch(a, checkpointAt(8)), vouch(d), vouch(c)];
   expect(certificateOf(takeAll(revoking, apart).replica)).toBeNull();
@@ -67,7 +67,7 @@ test.each([
   { who: "that is not on the roster", liar: d, kept: 0 },
   { who: "on the roster", liar: c, kept: 8 },
 ])(
-  "12.7 whatever checkpoints one $who names, the others have their certificate",
+  "12.7 the other members get their certificate, whatever checkpoints one $who sends",
   ({ liar, kept }) => {
     const far = Array.from({ length: 20 }, (_, at) => vouch(liar, checkpointAt(2 ** 47 + at)));
     const flooded = takeAll(member, far).replica;
@@ -78,7 +78,7 @@ test.each([
   },
 );
 
-test("12.7 a newer certificate replaces an older one, and none the other way", () => {
+test("12.7 a newer certificate replaces an older one, but not the reverse", () => {
   const older = takeAll(member, [own(b), vouch(a)]).replica;
   const newer = takeAll(older, [vouch(a, checkpointAt(9)), vouch(c, checkpointAt(9))]).replica;
   expect(certificateOf(newer)?.checkpoint.index).toBe(9);
@@ -103,7 +103,7 @@ test("12.7 a member that lacks a certificate repeats its own signature", () => {
   expect(messagesOf(step(certified, tick(5_000)).effects, "checkpoint-signature")).toEqual([]);
 });
 
-test("12.7 a member that has a certificate answers with its own signature", () => {
+test("12.7 a member that has a certificate replies with its own signature", () => {
   const certified = takeAll(member, [own(b), vouch(a)]).replica;
   const asked = step(certified, vouch(c, checkpoint, true));
   expect(messagesOf(asked.effects, "checkpoint-signature", c)).toEqual([
@@ -112,7 +112,7 @@ test("12.7 a member that has a certificate answers with its own signature", () =
   expect(messagesOf(step(certified, vouch(c)).effects, "checkpoint-signature")).toEqual([]);
 });
 
-test("12.7 a boot that becomes reachable is told the newest signature", () => {
+test("12.7 a boot that becomes reachable is sent the newest signature", () => {
   const alone = takeAll(member, [own(b)]).replica;
   expect(messagesOf(takeAll(alone, connect(d)).effects, "checkpoint-signature", d)).toHaveLength(1);
 });
@@ -127,7 +127,7 @@ function certified(anchorEveryMs: number | null): Cluster {
 const anchors = (cluster: Cluster, by: Boot) =>
   ofKind(cluster.effects(by), "anchor").map((anchor) => anchor.checkpoint.index);
 
-test("12.9 the leader puts its newest certificate on-chain, every so often", () => {
+test("12.9 the leader anchors its newest certificate on the chain at intervals", () => {
   const cluster = certified(2_000);
   cluster.pass(1_900);
   expect(anchors(cluster, a)).toEqual([]);
@@ -167,7 +167,7 @@ const reports = (self: Boot, culprit: Boot, of: Checkpoint) => {
   return ofKind(effects, "report-equivocation");
 };
 
-test("12.10 two roots under one signature are evidence, which the leader brings", () => {
+test("12.10 the leader reports a member that signed two roots for one index", () => {
   const signature = signatureOf(c);
   expect(reports(a, c, forked)).toEqual([
     {
@@ -183,7 +183,7 @@ test("12.10 two roots under one signature are evidence, which the leader brings"
   expect(reports(b, c, forked)).toEqual([]);
 });
 
-test("12.10 against the leader, the first of the others brings it", () => {
+test("12.10 the first other member reports the leader if it signed two roots", () => {
   expect(reports(b, a, forked)).toHaveLength(1);
   expect(reports(c, a, forked)).toEqual([]);
 });
@@ -192,11 +192,11 @@ test.each([
   { differ: "in index", other: { ...forked, index: 8 } },
   { differ: "in their beginning", other: { ...forked, beginning: noHash } },
   { differ: "in the state alone", other: checkpointAt(7, { stateHash: hash("5b".repeat(32)) }) },
-])("12.10 checkpoints that differ $differ are no evidence", ({ other }) => {
+])("12.10 checkpoints that differ $differ are not evidence of equivocation", ({ other }) => {
   expect(reports(a, c, other)).toEqual([]);
 });
 
-test("12.10 two roots under different members' signatures are no evidence", () => {
+test("12.10 two roots signed by different members are not evidence of equivocation", () => {
   const judge = registered(a, view, [b, c]);
   const { effects } = takeAll(judge, [vouch(c), vouch(b, forked)]);
   expect(ofKind(effects, "report-equivocation")).toEqual([]);

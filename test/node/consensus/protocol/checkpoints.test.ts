@@ -59,7 +59,7 @@ test("12.1 a mark is due when CHECKPOINT_MS has passed since the first entry aft
   expect(marks(cluster)).toBe(2);
 });
 
-test("12.1 where nothing has come, no mark is appended", () => {
+test("12.1 no mark is appended while there are no new entries", () => {
   const cluster = serving([a, b, c]);
   cluster.pass(5_000);
   cluster.take(a, hashed(2));
@@ -70,14 +70,14 @@ test("12.1 where nothing has come, no mark is appended", () => {
   expect(kindsOf(cluster)).toEqual(kinds);
 });
 
-test("12.1 nobody but the active leader appends a mark", () => {
+test("12.1 only the active leader appends marks", () => {
   const cluster = serving([a, b, c], { checkpointEvery: 1 });
   cluster.cut(a);
   cluster.pass(500);
   expect(cluster.replica(b).log.last.index).toBe(1);
 });
 
-test("12.1 nor does a leader whose term-start is not committed", () => {
+test("12.1 a leader whose term-start is not committed appends no mark", () => {
   const second = viewOf(roster, 2, a);
   const cluster = serving([a, b, c], { checkpointEvery: 1 });
   cluster.cut(b, c);
@@ -123,7 +123,7 @@ test("12.2 once the leader knows its state as of the mark, it appends the checkp
   });
 });
 
-test("12.2 marks and checkpoints go with the next commands", () => {
+test("12.2 marks and checkpoints are sent together with the next commands", () => {
   const cluster = marked();
   const sentWith = (...payloads: readonly number[]) =>
     messagesOf(cluster.take(a, propose(...payloads)), "append", b).map(({ entries }) =>
@@ -136,7 +136,7 @@ test("12.2 marks and checkpoints go with the next commands", () => {
   expect(sentWith(3)).toEqual([["command", "mark"]]);
 });
 
-test("12.2 the same mark is covered once", () => {
+test("12.2 a mark is covered by only one checkpoint", () => {
   const cluster = marked();
   cluster.take(a, hashed(3));
   cluster.pass(100);

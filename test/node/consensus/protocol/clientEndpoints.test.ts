@@ -77,7 +77,7 @@ test("8.16 a minority sends nothing to the chain, and withdraws when the endpoin
   expect(cluster.replica(c).suspicion.votes.size).toBe(0);
 });
 
-test("8.16 a result about a former leader does not count against the present one", () => {
+test("8.16 a probe result about a former leader does not count against the current one", () => {
   const cluster = serving([a, b, c]);
   cluster.take(b, probed(c, b));
   expect(ofKind(run(cluster), "sign-vote")).toEqual([]);

@@ -32,7 +32,7 @@ const roster = rosterOfBoots([a, b, c]);
 const recovering = (entries: readonly Entry[] = []) =>
   ({ status: "recovering", last: lastOf(entries) }) as const;
 
-test("10.1 a member reports how far it is, every quarter of the time to suspicion", () => {
+test("10.1 a member reports its progress four times per suspicion time", () => {
   const member = registered(b, viewOf(roster, 1, a), [a, c]);
   const first = step(member, tick(250));
   const said = reportOf(1, { promisedTerm: term(0) });
@@ -70,7 +70,7 @@ function requestOf(
   return ofKind(takeAll(leader, inputs).effects, "cold-start");
 }
 
-test("10.2 with too few members normal or silent, the leader that the contract names calls it", () => {
+test("10.2 the leader requests a cold start when too few members are normal or silent", () => {
   const five = [a, b, c, d, bootOf(4)];
   const asked = (...reports: Reports) => requestOf(reports, { coldStart: "majority" }, five);
   const forgot = reportOf(1, recovering());
@@ -80,7 +80,7 @@ test("10.2 with too few members normal or silent, the leader that the contract n
   expect(requestOf([[b, reportOf(1)]], { coldStart: "majority" })).toEqual([]);
 });
 
-test("10.2 only `majority` gives up on the silent, and not at once", () => {
+test("10.2 only `majority` gives up on silent members, and only after a wait", () => {
   const asked = (coldStart: "all" | "majority", waitedMs: number) =>
     requestOf([[b, reportOf(1)]], { coldStart }, [a, b, c], waitedMs);
   expect(asked("majority", 5_999)).toEqual([]);
@@ -88,14 +88,14 @@ test("10.2 only `majority` gives up on the silent, and not at once", () => {
   expect(asked("all", 6_000)).toEqual([]);
 });
 
-test("10.2 `majority` counts that time from the latest first channel: the others may be about to follow", () => {
+test("10.2 `majority` counts the wait from the most recent first channel, as other members may still connect", () => {
   const asked = (waitedMs: number) =>
     requestOf([[b, reportOf(1)]], { coldStart: "majority" }, [a, b, c], waitedMs, 10_000);
   expect(asked(15_999)).toEqual([]);
   expect(asked(16_000)).toHaveLength(1);
 });
 
-test("10.2 who has not seen the term yet may be normal in it", () => {
+test("10.2 a lagging member that has not seen the mandate does not trigger a cold start", () => {
   const behind = reportOf(0, recovering());
   const forgot = reportOf(1, recovering());
   const majority = { coldStart: "majority" } as const;
@@ -103,7 +103,7 @@ test("10.2 who has not seen the term yet may be normal in it", () => {
   expect(requestOf([[b2, forgot]], majority)).toHaveLength(1);
 });
 
-test("10.2 where a named boot is gone and a quorum is normal, leadership goes to whoever is left", () => {
+test("10.2 the leader of a cold start hands over if a named boot is gone and a quorum is normal", () => {
   const before = viewOf(roster, 1, b);
   const entries = chain([[1, termStart(roster)]]);
   const last = lastOf(entries);
@@ -124,7 +124,7 @@ test("10.2 where a named boot is gone and a quorum is normal, leadership goes to
   expect(changesWith("recovering")).toMatchObject([{ kind: "cold-start" }]);
 });
 
-test("10.2 a member that is not named leader calls none", () => {
+test("10.2 a member that is not the leader requests no cold start", () => {
   const cluster = serving([a, b, c]);
   const disks = [a, b, c].map((one) => cluster.crash(one));
   for (const [at, one] of [a2, b2, c2].entries()) cluster.start(one, disks[at]);
@@ -133,7 +133,7 @@ test("10.2 a member that is not named leader calls none", () => {
   for (const one of [b2, c2]) expect(ofKind(cluster.effects(one), "cold-start")).toEqual([]);
 });
 
-test("10.2 a boot that the log has replaced is not normal, whatever it says", () => {
+test("10.2 a boot that the log has replaced does not count as normal, whatever it reports", () => {
   const cluster = serving([a, b]);
   cluster.take(a, hear(b2, { kind: "rejoin-request", term: term(1) }));
   expect(cluster.replica(a).membership.valid.get(b.member)).toBe(b2.bootKey);
@@ -145,7 +145,7 @@ test("10.2 a boot that the log has replaced is not normal, whatever it says", ()
   ]);
 });
 
-test("10.2 boots are judged by the log that the promises bring, not by what the leader's own disk adds", () => {
+test("10.2 boots are checked against the promised log, not against extra entries on the leader's disk", () => {
   const begun = chain([[1, termStart([a, b, c])]]);
   const rejoined = [...begun, ...chain([[1, { kind: "rejoin", ...c2 }]], lastOf(begun))];
   const named = rosterOfBoots([a, b2, c]);
@@ -164,7 +164,7 @@ test("10.2 boots are judged by the log that the promises bring, not by what the 
   expect(ofKind(effects, "cold-start")).toMatchObject([{ mandate: 3 }]);
 });
 
-test("10.2 an earlier roster in play counts too", () => {
+test("10.2 an earlier roster that is still needed also counts for a cold start", () => {
   const [start] = chain([[1, termStart([a, c, d])]]);
   const before = viewOf(rosterOfBoots([a, c, d]), 1, c);
   const view = viewOf(rosterOfBoots([a, b]), 2, a, before.roster);
@@ -190,7 +190,7 @@ test("10.3 a cold start of all names every member's boot, in slot order, and wai
   ]);
 });
 
-test("10.3 a cold start of a majority names the boots that answered, and zero for the silent", () => {
+test("10.3 a cold start of a majority names the boots that responded, and a zero key for silent members", () => {
   const two = [[c2, reportOf(1, recovering())]] as const;
   expect(requestOf(two, { coldStart: "majority" })).toMatchObject([
     { kind: "cold-start", mandate: 1, bootKeys: [a2.bootKey, noBoot, c2.bootKey] },

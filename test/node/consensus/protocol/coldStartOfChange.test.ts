@@ -4,7 +4,7 @@ import { a, a2, b, b2, c, d } from "../boots.ts";
 import { ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
 import { serving } from "./cluster.ts";
 
-test("10.2 a boot with a longer log does not keep a leader from the cold start that its promises show to be needed", () => {
+test("10.2 a boot with a longer log does not block a cold start that the promises show to be needed", () => {
   const cluster = serving([a, b, c, d]);
   cluster.cut(b, c, d);
   cluster.take(a, propose(1));

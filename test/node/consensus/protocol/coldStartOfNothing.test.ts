@@ -10,7 +10,7 @@ import { coldAfter, nothing, ofKind, propose, rosterOfBoots, sha256, viewOf } fr
 import { serving } from "./cluster.ts";
 import { govern } from "./governed.ts";
 
-test("3.2 members sign checkpoints again after a cold start that came to nothing", () => {
+test("3.2 members sign checkpoints again after a cold start that had no result", () => {
   const cluster = serving([a, b, c]);
   // B restarts. A second copy of the leader reaches only B. It has the contract begin a cold start, and ends.
   cluster.cut(a);

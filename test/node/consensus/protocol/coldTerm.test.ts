@@ -59,12 +59,12 @@ test("10.4 any boot of a member that only an earlier roster lists may promise", 
   expect(messagesOf(effects, "promise", a2)).toHaveLength(1);
 });
 
-test("10.4 another boot of a named member may not", () => {
+test("10.4 a boot that the cold start does not name may not promise for a named member", () => {
   const fresh = step(restarted(b3, {}, cold, [a2]), hear(a2, prepareOf(cold)));
   expect(messagesOf(fresh.effects, "refusal", a2)).toMatchObject([{ reason: "recovering" }]);
 });
 
-test("10.4 in a later mandate that is not cold they may not", () => {
+test("10.4 recovering boots may not promise in a later mandate that is not a cold start", () => {
   const later = { ...cold, mandate: mandate(6) };
   const { effects } = step(restarted(b2, {}, later, [a2]), hear(a2, prepareOf(later)));
   expect(messagesOf(effects, "refusal", a2)).toMatchObject([{ reason: "recovering" }]);
@@ -113,7 +113,7 @@ const smaller: ContractView = {
   ...coldAfter(viewOf(roster, 4, a), [a2, b2], 5),
 };
 
-test("10.5 a cold start needs all members of an earlier roster in play, by any boot", () => {
+test("10.5 a cold start needs all members of an earlier roster that is still needed, with any boot", () => {
   const own = gathering({}, leaving, smaller);
   const both = step(own, hear(b2, promiseWith(leaving, smaller))).replica;
   expect(both.leadership?.stage).toBe("gathering");
@@ -146,7 +146,7 @@ test("10.6 a cold term-start of a majority is committed once a quorum holds it",
   expect(step(leader, hear(b2, ack)).replica.commitIndex).toBe(4);
 });
 
-test("10.6 all members of an earlier roster in play must hold it as well", () => {
+test("10.6 a cold term-start must also reach all members of an earlier roster that is still needed", () => {
   const started = takeAll(gathering({}, leaving, smaller), [
     hear(b2, promiseWith(leaving, smaller)),
     hear(c2, promiseWith(leaving, smaller)),
@@ -195,7 +195,7 @@ test("10.7 a boot that holds the cold term-start is not normal before it is comm
   expect(cluster.replica(b2).status).toBe("normal");
 });
 
-test("10.7 nor is one that knows what named its former boot to be committed", () => {
+test("10.7 a boot is not normal just because the entry that named its previous boot is committed", () => {
   const [first] = log;
   if (first === undefined) throw new Error("expected an entry");
   const membership = closedMembership(membershipAfter(noMembership, [first]));
@@ -209,7 +209,7 @@ test("10.7 nor is one that knows what named its former boot to be committed", ()
   expect(statuses).toEqual(["recovering", "normal"]);
 });
 
-test("10.7 where a cold start failed on the way, whoever leads next begins again", () => {
+test("10.7 the next leader requests a new cold start after one has failed midway", () => {
   const cluster = restartedCluster();
   cluster.show(second);
   const gatheredBy = () => cluster.replica(a2).leadership;
@@ -248,6 +248,6 @@ test("10.10 a named boot's terms are cold until it knows the cold term-start to 
   expect(cluster.replica(a2).leadership).toMatchObject({ term: 21, cold: false, stage: "active" });
 });
 
-test("10.10 another boot's terms are not cold", () => {
+test("10.10 the terms of a boot that the cold start does not name are not cold", () => {
   expect(restarted(bootOf(0, 3), { entries: log }, cold).leadership).toMatchObject({ cold: false });
 });

@@ -31,7 +31,7 @@ const hashesAt = (cluster: Cluster, one: Boot) =>
 const blockingIdsAt = (cluster: Cluster, one: Boot) =>
   findBlockingDisks(cluster.replica(one)).map(({ damageId }) => damageId);
 
-test("10.11 no cold start is called while a quorum has damaged disks, and every member knows why", () => {
+test("10.11 no cold start is requested while a quorum has damaged disks, and every member reports why", () => {
   const { cluster, ofA, ofB, ofC } = afterOutage();
   cluster.start(a2, damaged(ofA, idOfA));
   cluster.start(b2, damaged(ofB, idOfB));
@@ -41,7 +41,7 @@ test("10.11 no cold start is called while a quorum has damaged disks, and every 
   for (const one of [a2, b2, c2]) expect(blockingIdsAt(cluster, one)).toEqual([idOfA, idOfB]);
 });
 
-test("10.11 a cold start that was called adopts no log while a quorum has damaged disks", () => {
+test("10.11 a cold start that was already requested adopts no log while a quorum has damaged disks", () => {
   const { cluster, ofA, ofB, ofC } = afterOutage();
   cluster.show(coldAfter(view, [a2, b2, c2], 2));
   cluster.start(a2, damaged(ofA, idOfA));

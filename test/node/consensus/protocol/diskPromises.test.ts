@@ -8,7 +8,7 @@ import { govern } from "./governed.ts";
 
 const roster = rosterOfBoots([a, b, c]);
 
-test("3.9 a boot whose disk holds a later term takes nothing from an earlier one", () => {
+test("3.9 a boot whose disk holds a later term accepts nothing from an earlier term", () => {
   const cluster = serving([a, b, c]);
   // B leads, and commits a write with C. A has not heard of it.
   cluster.cut(a);
@@ -36,7 +36,7 @@ test("3.9 a boot whose disk holds a later term takes nothing from an earlier one
   expect(held).toContain(last.hash);
 });
 
-test("3.9 what is acknowledged while a cold start gathers promises outlives it", () => {
+test("3.9 a write acknowledged while a cold start gathers promises survives it", () => {
   const before = viewOf(roster, 1, a);
   const cluster = serving([a, b, c]);
 

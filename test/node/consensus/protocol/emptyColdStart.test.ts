@@ -10,7 +10,7 @@ import { setCluster } from "./cluster.ts";
 
 const genesis = viewOf(rosterOfBoots([a, b, c]), 1, a);
 
-test("11.4 nobody is removed while the rest do not hold what is committed", () => {
+test("11.4 no member is removed until the remaining ones hold the committed entries", () => {
   const cluster = setCluster([a, b, c]);
   cluster.cut(c);
   cluster.show({ ...genesis, departing: [b.member] });

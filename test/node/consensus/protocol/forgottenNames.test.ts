@@ -56,7 +56,7 @@ function forgetting(): Cluster {
   return cluster;
 }
 
-test("7.4 a boot whose name was forgotten rejoins like any other, and not by an old request", () => {
+test("7.4 a boot whose key was forgotten rejoins like any other, but not through an old request", () => {
   const cluster = forgetting();
   const { membership, log, commitIndex } = cluster.replica(a);
   expect(membership.named).not.toContain(b.bootKey);

@@ -51,7 +51,7 @@ function namingFormerBoots() {
   return { cluster, second };
 }
 
-test("10.7 former boots are not normal by a cold term-start that only they and its leader hold", () => {
+test("10.7 old boots do not become normal through a cold term-start that only they and its leader hold", () => {
   const { cluster, second } = namingFormerBoots();
 
   cluster.cut(a2, b);
@@ -80,7 +80,7 @@ test("10.7 former boots are not normal by a cold term-start that only they and i
   expect(cluster.replica(c).leadership?.stage).not.toBe("active");
 });
 
-test("4.12 a former boot that an uncommitted entry puts back does not count as promising", () => {
+test("4.12 the promise of an old boot does not count while the entry that restores it is uncommitted", () => {
   const { cluster, second } = namingFormerBoots();
 
   // All promise. The cold term-start reaches nobody, and C is cut off.

@@ -45,7 +45,7 @@ test("8.9 members that are cut off one after the other do not depose a leader on
   expect([...voters]).toEqual([c.member]);
 });
 
-test("8.9 a boot withdraws its former's vote once it hears the leader, and once more, no oftener", () => {
+test("8.9 a boot withdraws its previous boot's vote when it hears the leader, and repeats that only once", () => {
   const cluster = serving([a, b, c]);
   const disk = cluster.crash(b);
   cluster.cut(b2);

@@ -28,7 +28,7 @@ const roster = rosterOfBoots([a, b, c]);
 const view = viewOf(roster, 1, a);
 const handOvers = (cluster: Cluster, by: Boot) => ofKind(cluster.effects(by), "hand-over");
 
-test("8.10 a leader out of touch with a quorum hands over, after the others had time to vote", () => {
+test("8.10 a leader that has lost its quorum hands over, after the others had time to vote", () => {
   const cluster = serving([a, b, c, d]);
   cluster.pass(500);
   cluster.cut(c);
@@ -41,14 +41,14 @@ test("8.10 a leader out of touch with a quorum hands over, after the others had 
   expect(handOvers(cluster, a)).toEqual([{ kind: "hand-over", mandate: 1, successor: d.member }]);
 });
 
-test("8.10 where nobody else is heard, there is nobody to hand over to", () => {
+test("8.10 a leader that hears no other member does not hand over", () => {
   const cluster = serving([a, b, c]);
   cluster.cut(b, c);
   cluster.pass(10_000);
   expect(handOvers(cluster, a)).toEqual([]);
 });
 
-test("8.10 so does one that lacks a quorum of an earlier roster that its term-start needs", () => {
+test("8.10 a leader hands over if it lacks a quorum of an earlier roster that its term-start needs", () => {
   const cluster = serving([a, b, c, d]);
   const shrunk = viewOf(roster, 2, a, rosterOfBoots([a, b, c, d]));
   cluster.crash(c);
@@ -65,7 +65,7 @@ test("8.10 so does one that lacks a quorum of an earlier roster that its term-st
   expect(handOvers(cluster, a).at(0)).toMatchObject({ mandate: 2, successor: b.member });
 });
 
-test("8.10 in a cold start a leader gives way without any one member that it needs", () => {
+test("8.10 the leader of a cold start steps down if any member that it needs is missing", () => {
   const cluster = serving([a, b, c]);
   const disks = [a, b, c].map((one) => cluster.crash(one));
   for (const [at, one] of [a2, b2, c2].entries()) cluster.start(one, disks[at]);
@@ -86,7 +86,7 @@ test("8.10 in a cold start a leader gives way without any one member that it nee
   });
 });
 
-test("8.11 where a promised log could not be fetched, its holder is the successor, whatever its status", () => {
+test("8.11 the holder of a promised log that could not be fetched becomes the successor, whatever its status", () => {
   const five = rosterOfBoots([a, b, c, d, bootOf(4)]);
   const short = chain([[1, termStart(five)]]);
   const long = [...short, ...chain([[1, command(1)]], lastOf(short))];
@@ -111,7 +111,7 @@ test("8.11 where a promised log could not be fetched, its holder is the successo
   ]);
 });
 
-test("8.13 a leader that is asked to hands over to that member, if it is fit to lead", () => {
+test("8.13 a leader hands over to the requested member, if that member is able to lead", () => {
   const cluster = serving([a, b, c, d]);
   cluster.pass(500);
   const ask = (successor: Boot) => {

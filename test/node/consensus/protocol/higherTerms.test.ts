@@ -38,7 +38,7 @@ const refusal = (changes: Partial<Refusal> = {}): Refusal => ({
   ...changes,
 });
 
-test("2.5 a restarted leader leads on in another term of the same mandate", () => {
+test("2.5 a restarted leader continues to lead, in a new term of the same mandate", () => {
   const cluster = serving([a, b, c]);
   cluster.start(a2, cluster.crash(a));
   cluster.pass(500);
@@ -54,7 +54,7 @@ test("3.9 the promise on a disk binds every later boot, whatever the contract sh
   expect(replica.promised).toEqual(promised);
 });
 
-test("4.1 a leader takes a term above all that it has promised, or holds entries of", () => {
+test("4.1 a leader takes a term above all terms in its promises and its log", () => {
   const promised = { term: term(5), leaderBootKey: a.bootKey };
   expect(restarted(a2, { promised }, view).leadership?.term).toBe(6);
   const entries = chain([[8, termStart(roster)]]);
@@ -86,7 +86,7 @@ test.each([
   expect(step(refused, tick(1_000)).replica.leadership?.term).toBe(1);
 });
 
-test("4.7 it does so for a node that waits to be a member, too: else that could never follow", () => {
+test("4.7 a leader also takes a higher term for a pending node, which could otherwise never follow", () => {
   const refused = step(registered(a, view, [b, c, d]), hear(d, refusal())).replica;
   expect(step(refused, tick(100)).replica.leadership?.term).toBe(8);
 });
@@ -104,7 +104,7 @@ function boundAbove(): Cluster {
   return cluster;
 }
 
-test("4.7 while a quorum follows it, a leader waits ten suspicion times before it goes above one promise", () => {
+test("4.7 a leader with a quorum waits ten suspicion times before it takes a higher term for one member", () => {
   const cluster = boundAbove();
   const others: readonly Boot[] = [a, b, c];
   cluster.pass(9_600);
@@ -136,20 +136,23 @@ function disowned(shown: ContractView): Cluster {
 test.each([
   { says: "an earlier one", shown: view },
   { says: "another roster", shown: viewOf(rosterOfBoots([a, b, d]), 2, a) },
-])("4.7 a leader whose mandate was taken back for $says leads on for as long", ({ shown }) => {
-  const cluster = disowned(shown);
-  cluster.pass(9_900);
-  cluster.take(a, propose(1));
-  cluster.deliver();
-  expect(cluster.replica(a).commitIndex).toBe(cluster.replica(a).log.last.index);
-  expect(cluster.replica(a).leadership).toMatchObject({ term: 2, mandate: 2, stage: "active" });
-  cluster.show(shown);
-  cluster.pass(200);
-  const { leadership } = cluster.replica(a);
-  expect(leadership).toMatchObject({ term: 3, mandate: shown.mandate, roster: shown.roster });
-});
+])(
+  "4.7 a leader whose mandate was reverted for $says also leads for ten more suspicion times",
+  ({ shown }) => {
+    const cluster = disowned(shown);
+    cluster.pass(9_900);
+    cluster.take(a, propose(1));
+    cluster.deliver();
+    expect(cluster.replica(a).commitIndex).toBe(cluster.replica(a).log.last.index);
+    expect(cluster.replica(a).leadership).toMatchObject({ term: 2, mandate: 2, stage: "active" });
+    cluster.show(shown);
+    cluster.pass(200);
+    const { leadership } = cluster.replica(a);
+    expect(leadership).toMatchObject({ term: 3, mandate: shown.mandate, roster: shown.roster });
+  },
+);
 
-test("4.7 a leader that the contract shows its own mandate again keeps its term", () => {
+test("4.7 a leader keeps its term if the contract shows its mandate again", () => {
   const cluster = disowned(view);
   cluster.pass(9_000);
   cluster.show(viewOf(roster, 2, a), a);

@@ -81,7 +81,7 @@ test("4.14 the new roster's own quorum is needed as well", () => {
   expect(step(acked.replica, hear(e, ackOf(2, at))).replica.commitIndex).toBe(2);
 });
 
-test("4.14 a later roster in the adopted log is in play, though nobody knows it to be committed", () => {
+test("4.14 a later roster in the adopted log needs a quorum, even if it is not known to be committed", () => {
   const view = viewOf(before, 3, a);
   const old = takeAll(gathering(a, view, 2, 1), [
     hear(b, promiseOf(view, short)),
@@ -96,7 +96,7 @@ test("4.14 a later roster in the adopted log is in play, though nobody knows it 
   expect(step(acked.replica, hear(d, ackOf(3, at))).replica.commitIndex).toBe(3);
 });
 
-test("4.14 a roster in a fetched log is in play", () => {
+test("4.14 a roster in a fetched log needs a quorum", () => {
   const view = viewOf(before, 3, a);
   const enough = takeAll(gathering(a, view, 1, 1), [
     hear(c, promiseOf(view, long)),
@@ -106,7 +106,7 @@ test("4.14 a roster in a fetched log is in play", () => {
   expect(stageAfter(step(enough, hear(d, promiseOf(view, short))).replica)).toBe("starting");
 });
 
-test("4.14 the roster before a committed term-start is out of play", () => {
+test("4.14 the roster before a committed term-start needs no quorum", () => {
   const view = viewOf(after, 3, c, before);
   const known = step(gathering(c, view, 2, 2), hear(d, promiseOf(view, long))).replica;
   expect(stageAfter(known)).toBe("starting");
@@ -116,7 +116,7 @@ test("4.14 the roster before a committed term-start is out of play", () => {
   expect(stageAfter(step(told, hear(d, knowing)).replica)).toBe("starting");
 });
 
-test("4.14 once active, a leader needs its own roster's quorum alone", () => {
+test("4.14 an active leader needs only a quorum of its own roster", () => {
   const view = viewOf(after, 2, c, before);
   const started = takeAll(gathering(c, view, 1, 1), [
     hear(d, promiseOf(view, short)),
@@ -145,13 +145,16 @@ test("4.15 an empty log is adopted for a roster of the genesis size", () => {
   expect(stageAfter(emptyHanded(view))).toBe("starting");
 });
 
-test.each([2, 4])("4.15 an empty log is not adopted by three, of %i that began", (genesisSize) => {
-  const held = emptyHanded({ ...viewOf(before, 1, a), genesisSize });
-  expect(stageAfter(held)).toBe("gathering");
-  expect(held.log.last.index).toBe(0);
-});
+test.each([2, 4])(
+  "4.15 an empty log is not adopted by three members if the genesis had %i",
+  (genesisSize) => {
+    const held = emptyHanded({ ...viewOf(before, 1, a), genesisSize });
+    expect(stageAfter(held)).toBe("gathering");
+    expect(held.log.last.index).toBe(0);
+  },
+);
 
-test("4.15 an empty log is not adopted for a genesis that the chain may take back", () => {
+test("4.15 an empty log is not adopted for a genesis that the chain may revert", () => {
   const early = { ...viewOf(before, 1, a), confirmed: false };
   const held = emptyHanded(early);
   expect(stageAfter(held)).toBe("gathering");

@@ -76,7 +76,7 @@ test.for([a, b])(
   },
 );
 
-test("10.12 the kept process does not win an ordinary takeover either", () => {
+test("10.12 a process kept from before a cold start does not win an ordinary takeover", () => {
   const { cluster, truth, written } = withKeptProcess();
   cluster.crash(a2);
   cluster.mend(a);
@@ -105,7 +105,7 @@ test("10.12 a beginning is superseded only once the log shows that the cold star
   expect(closedMembership(after(coldStart(2), coldStart(3))).superseded).toEqual([first, second]);
 });
 
-test("10.12 of many superseded beginnings, a log keeps the oldest and the newest", () => {
+test("10.12 a log with many superseded beginnings keeps the oldest and the newest", () => {
   const entries = chain(Array.from({ length: 100 }, (_, at) => coldStart(at + 1)));
   const { superseded = [] } = closedMembership(membershipAfter(noMembership, entries));
 

@@ -23,49 +23,52 @@ function leadAlone(cluster: Cluster, one: Boot): void {
 test.each([
   { holding: "logs alone", snapshots: false },
   { holding: "snapshots", snapshots: true },
-])("10.5 members holding $holding outlive a cold start to which one brings another log", (of) => {
-  const truth = viewOf(rosterOfBoots([a, b, c]), 1, a);
-  const cluster = serving([a, b, c]);
-  cluster.take(a, propose(42));
-  cluster.pass(500);
-  const { last } = cluster.replica(a).log;
-  for (const one of [a, b, c]) {
-    expect(cluster.replica(one).commitIndex).toBe(last.index);
-    const captured = { index: last.index, state: Uint8Array.of(42) };
-    if (of.snapshots) cluster.take(one, { kind: "state-captured", ...captured });
-  }
-
-  // C restarts, cut off from the others, and its host tells it: "term 1 is a cold start of you alone".
-  cluster.crash(c);
-  leadAlone(cluster, c2);
-  const madeUp = cluster.crash(c2);
-
-  // The host stops lying. Then the power fails. No other disk is touched.
-  const disks = [cluster.crash(a), cluster.crash(b)];
-  cluster.show(truth);
-  cluster.start(a2, disks[0]);
-  cluster.start(b2, disks[1]);
-  cluster.start(c3, madeUp);
-  const all = [a2, b2, c3];
-  const halted = new Set<string>();
-  const isOver = () => {
-    for (const one of all) {
-      for (const { reason } of ofKind(cluster.effects(one), "halt")) halted.add(reason);
+])(
+  "10.5 members holding $holding keep it in a cold start to which one member brings a made-up log",
+  (of) => {
+    const truth = viewOf(rosterOfBoots([a, b, c]), 1, a);
+    const cluster = serving([a, b, c]);
+    cluster.take(a, propose(42));
+    cluster.pass(500);
+    const { last } = cluster.replica(a).log;
+    for (const one of [a, b, c]) {
+      expect(cluster.replica(one).commitIndex).toBe(last.index);
+      const captured = { index: last.index, state: Uint8Array.of(42) };
+      if (of.snapshots) cluster.take(one, { kind: "state-captured", ...captured });
     }
-    return (
-      halted.size > 0 || all.some((one) => cluster.replica(one).leadership?.stage === "active")
-    );
-  };
-  govern(cluster, truth, 60_000, () => all, isOver);
 
-  // Without a snapshot their log is replaced. With one they halt, and stay down.
-  expect([...halted]).toEqual([]);
-  const { log } = cluster.replica(a2);
-  const held = [log.before, ...log.shared].map(({ hash }) => hash);
-  expect(held).toContain(last.hash);
-});
+    // C restarts, cut off from the others, and its host tells it: "term 1 is a cold start of you alone".
+    cluster.crash(c);
+    leadAlone(cluster, c2);
+    const madeUp = cluster.crash(c2);
 
-test("10.5 nor does a node that only waits to become a member bring another log", () => {
+    // The host stops lying. Then the power fails. No other disk is touched.
+    const disks = [cluster.crash(a), cluster.crash(b)];
+    cluster.show(truth);
+    cluster.start(a2, disks[0]);
+    cluster.start(b2, disks[1]);
+    cluster.start(c3, madeUp);
+    const all = [a2, b2, c3];
+    const halted = new Set<string>();
+    const isOver = () => {
+      for (const one of all) {
+        for (const { reason } of ofKind(cluster.effects(one), "halt")) halted.add(reason);
+      }
+      return (
+        halted.size > 0 || all.some((one) => cluster.replica(one).leadership?.stage === "active")
+      );
+    };
+    govern(cluster, truth, 60_000, () => all, isOver);
+
+    // Without a snapshot their log is replaced. With one they halt, and stay down.
+    expect([...halted]).toEqual([]);
+    const { log } = cluster.replica(a2);
+    const held = [log.before, ...log.shared].map(({ hash }) => hash);
+    expect(held).toContain(last.hash);
+  },
+);
+
+test("10.5 a pending node cannot bring a made-up log into a cold start", () => {
   const truth = {
     ...viewOf(rosterOfBoots([a, b, c]), 1, a),
     pending: [{ slot: 3, id: d.member, bootKey: d.bootKey }],
@@ -91,7 +94,7 @@ test("10.5 nor does a node that only waits to become a member bring another log"
   expect(held).toContain(last.hash);
 });
 
-test("4.12 no promise counts that brings the log of another cluster", () => {
+test("4.12 a promise with the log of another cluster does not count", () => {
   const cluster = setCluster([a, b, c]);
   const roster = rosterOfBoots([a, b, c]);
   // A and C commit a write. B has not received anything yet.
@@ -169,7 +172,7 @@ test("10.5 a disk from when the cluster was smaller does not win a cold start", 
 
 // A view that shows a cold start must prove it by its newest beginning. Here that is the true genesis; in the last test
 // the made-up contract has a beginning of its own.
-test("10.9 no cold start that the contract never had goes on with a log of the true genesis", () => {
+test("10.9 a made-up cold start cannot continue a log of the real genesis", () => {
   const { cluster, genesis, truth, copied, last } = grownFromOne();
 
   // A second copy of A, cut off from the others, is told: "mandate 2 is a cold start of you alone".

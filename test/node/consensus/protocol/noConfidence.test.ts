@@ -70,13 +70,13 @@ test("8.4 recovering members vote too", () => {
   expect(ofKind(effects, "sign-vote")).toHaveLength(1);
 });
 
-test("8.4 a vote is repeated while the doubt lasts", () => {
+test("8.4 a vote is repeated while the suspicion lasts", () => {
   const voted = step(doubting(b), signed(voteOf(1, b, deadline))).replica;
   expect(messagesOf(takeAll(voted, [tick(2_400)]).effects, "no-confidence")).toEqual([]);
   expect(messagesOf(takeAll(voted, [tick(2_501)]).effects, "no-confidence", c)).toHaveLength(1);
 });
 
-test("8.4 a vote that is not repeated any more is void", () => {
+test("8.4 a vote that is no longer repeated expires", () => {
   const vote = hear(c, voteOf(1, b, deadline));
   const told = takeAll(registered(b, view, [a, c, d, e]), [tick(100), vote]).replica;
   const votesAfter = (...inputs: readonly Input[]) => [
@@ -91,7 +91,7 @@ test("8.4 a vote that is not repeated any more is void", () => {
   expect([...later.suspicion.votes.keys()]).toEqual([b.member]);
 });
 
-test("8.5 the successor is never the leader, nor one that was revoked", () => {
+test("8.5 the successor is never the leader or a revoked member", () => {
   const words: readonly Word[] = [
     [a, { last: at(9, 9) }],
     [c, { last: at(8, 8) }],
@@ -100,7 +100,7 @@ test("8.5 the successor is never the leader, nor one that was revoked", () => {
   expect(successorBy(b, words, { revoked: [c.member] })).toBe(d.member);
 });
 
-test("8.5 the successor was heard from lately", () => {
+test("8.5 the successor must have been heard from recently", () => {
   const member = registered(b, view, [c, d]);
   const successorWhenHeard = (ms: number) => {
     const heard = hear(c, reportOf(1, { last: at(9, 9) }));
@@ -112,7 +112,7 @@ test("8.5 the successor was heard from lately", () => {
   expect(successorWhenHeard(1_500)).toBe(b.member);
 });
 
-test("8.5 who is heard but answers nothing comes last", () => {
+test("8.5 a member that is heard but does not respond is the last choice as successor", () => {
   const better = hear(c, reportOf(1, { last: at(9, 9) }));
   const told = (answers: boolean) => ({ kind: "answers", boot: c, answers }) as const;
   const successorAfter = (...inputs: readonly Input[]) => {
@@ -123,7 +123,7 @@ test("8.5 who is heard but answers nothing comes last", () => {
   expect(successorAfter(told(false), told(true))).toBe(c.member);
 });
 
-test("8.5 who stays comes before who asked to leave", () => {
+test("8.5 a member that stays is preferred as successor to a departing one", () => {
   const words: readonly Word[] = [
     [c, { last: at(9, 9) }],
     [d, { status: "recovering" }],
@@ -132,7 +132,7 @@ test("8.5 who stays comes before who asked to leave", () => {
   expect(successorBy(b, words, { departing })).toBe(d.member);
 });
 
-test("8.5 then a normal boot comes before a recovering one", () => {
+test("8.5 a normal boot is preferred as successor to a recovering one", () => {
   const words: readonly Word[] = [
     [c, { status: "recovering", last: at(9, 9) }],
     [d, { last: at(1, 1) }],
@@ -140,7 +140,7 @@ test("8.5 then a normal boot comes before a recovering one", () => {
   expect(successorBy(b, words)).toBe(d.member);
 });
 
-test("8.5 then the greatest log counts, the last term first", () => {
+test("8.5 the member with the greatest log is preferred as successor, by last term first", () => {
   const words: readonly Word[] = [
     [c, { last: at(1, 9) }],
     [d, { last: at(2, 3) }],
@@ -149,7 +149,7 @@ test("8.5 then the greatest log counts, the last term first", () => {
   expect(successorBy(b, words)).toBe(d.member);
 });
 
-test("8.5 then the lowest slot", () => {
+test("8.5 the lowest slot breaks a tie between successors", () => {
   const words: readonly Word[] = [
     [e, { last: at(1, 1) }],
     [d, { last: at(1, 1) }],
@@ -158,7 +158,7 @@ test("8.5 then the lowest slot", () => {
   expect(successorBy(c, [[b, {}]])).toBe(b.member);
 });
 
-test("8.6 deadlines are rounded to the minute, so that votes signed apart still add up", () => {
+test("8.6 deadlines are rounded to the minute, so that votes signed separately still add up", () => {
   const deadlineAt = (ms: number) => {
     const member = registered(b, view, [a, c]);
     return ofKind(takeAll(member, [tick(ms)]).effects, "sign-vote")[0]?.deadline ?? 0;
@@ -169,7 +169,7 @@ test("8.6 deadlines are rounded to the minute, so that votes signed apart still 
   expect(new Set([3_000, 4_000, 5_000].map(deadlineAt))).toEqual(new Set([first]));
 });
 
-test("8.6 a peer's deadline for the same successor is taken over when it is as good", () => {
+test("8.6 a member adopts a peer's deadline for the same successor if it is late enough", () => {
   const after = (vote: ReturnType<typeof voteOf>) => {
     const member = registered(b, view, [a, c]);
     return takeAll(member, [tick(1_000), hear(c, vote), tick(2_001)]);
@@ -191,7 +191,7 @@ test("8.6 a vote with a deadline that is past, or far ahead, is not counted", ()
   ]);
 });
 
-test("8.6 a vote that was signed by a clock that was ahead is signed again after its correction", () => {
+test("8.6 a vote signed with a clock that was ahead is signed again after the clock is corrected", () => {
   const ahead = signed(voteOf(1, b, seconds + 172_800));
   const { effects } = takeAll(doubting(b), [ahead, tick(3_000)]);
   expect(ofKind(effects, "sign-vote")[0]?.deadline).toBeLessThanOrEqual(seconds + 300);
@@ -205,7 +205,7 @@ function agreedAt(self: Boot, voters: readonly Boot[]) {
 const submissions = (effects: ReturnType<typeof agreedAt>["effects"]) =>
   ofKind(effects, "submit-no-confidence");
 
-test("8.7 who holds a quorum of votes for one successor and deadline submits it", () => {
+test("8.7 a member that holds a quorum of votes for one successor and deadline submits them", () => {
   const { effects } = agreedAt(b, [d, c]);
   expect(submissions(effects)).toEqual([
     {
@@ -230,7 +230,7 @@ test("8.7 votes for different successors or deadlines do not add up", () => {
   expect(submittedWith(another, another)).toEqual([]);
 });
 
-test("8.7 votes of the revoked, of non-members and of another term do not add up", () => {
+test("8.7 votes from revoked members, from non-members or for another mandate do not add up", () => {
   const revoking = takeAll(doubting(b), [
     { kind: "view", view: { ...view, revoked: [c.member] } },
     hear(c, voteOf(1, b, deadline)),
@@ -245,16 +245,13 @@ test.each([
   { self: b, others: [c, d], turnMs: 0 },
   { self: c, others: [b, d], turnMs: 200 },
   { self: d, others: [b, c], turnMs: 400 },
-])(
-  "8.7 members submit in slot order, the one here after $turnMs ms",
-  ({ self, others, turnMs }) => {
-    const agreed = agreedAt(self, others);
-    const submitsAfter = (ms: number) =>
-      ms === 0 ? agreed.effects : takeAll(agreed.replica, [tick(2_001 + ms)]).effects;
-    const times = [0, 199, 200, 399, 400].filter((ms) => submissions(submitsAfter(ms)).length > 0);
-    expect(times[0]).toBe(turnMs);
-  },
-);
+])("8.7 members submit in slot order, this one after $turnMs ms", ({ self, others, turnMs }) => {
+  const agreed = agreedAt(self, others);
+  const submitsAfter = (ms: number) =>
+    ms === 0 ? agreed.effects : takeAll(agreed.replica, [tick(2_001 + ms)]).effects;
+  const times = [0, 199, 200, 399, 400].filter((ms) => submissions(submitsAfter(ms)).length > 0);
+  expect(times[0]).toBe(turnMs);
+});
 
 test("8.8 without a certificate for VOTE_FALLBACK_MS, a member votes on the chain", () => {
   const voted = step(doubting(b), signed(voteOf(1, c, deadline))).replica;

@@ -46,7 +46,7 @@ const chunkOf = (view: ContractView): Message => ({
   bytes: Uint8Array.of(1),
 });
 
-test("4.1 a leader makes its own promise durable, then asks every live boot", () => {
+test("4.1 a leader makes its own promise durable, then sends prepare to every connected boot", () => {
   const before = takeAll(registered(a, viewIn(1, b), [b, c, b2, d]), [
     { kind: "disconnected", boot: d },
   ]);
@@ -62,7 +62,7 @@ test("4.1 a leader makes its own promise durable, then asks every live boot", ()
   ]);
 });
 
-test("4.1 a boot that becomes reachable later is asked then", () => {
+test("4.1 a boot that becomes reachable later is sent prepare then", () => {
   const gathering = registered(a, viewIn(2, a), [b]);
   expect(messagesOf(takeAll(gathering, connect(c)).effects, "prepare", c)).toHaveLength(1);
 });
@@ -88,7 +88,7 @@ test.each([
   expect(replica.promised).toBeNull();
 });
 
-test("4.2 a replica whose view is behind refreshes it, and hears what waited for it again", () => {
+test("4.2 a replica whose view is behind refreshes it, and then handles the held message", () => {
   const waiting = step(registered(b, viewIn(1, c), [a]), hear(a, prepareOf(viewIn(2, a))));
   expect(ofKind(waiting.effects, "refresh-view")).toHaveLength(1);
   expect(ofKind(waiting.effects, "send")).toEqual([]);
@@ -97,7 +97,7 @@ test("4.2 a replica whose view is behind refreshes it, and hears what waited for
   expect(messagesOf(seen.effects, "promise", a)).toHaveLength(1);
 });
 
-test("4.2 entries of a term that the view does not show yet wait for it as well", () => {
+test("4.2 entries of a mandate that the view does not show yet are held until it does", () => {
   const append = appendOf(viewIn(3, a), { entries });
   const waiting = step(registered(b, viewIn(2, c), [a]), hear(a, append));
   expect(waiting.replica.log.last.index).toBe(0);
@@ -124,12 +124,12 @@ test("4.3 a replica that promised this term to another boot refuses", () => {
   expect(messagesOf(effects, "promise")).toEqual([]);
 });
 
-test("4.3 the boot that was promised is told so again", () => {
+test("4.3 a repeated prepare from the promised boot gets the promise again", () => {
   const { effects } = step(boundTo5(viewIn(5, a)), hear(a, prepareOf(viewIn(5, a))));
   expect(messagesOf(effects, "promise", a)).toHaveLength(1);
 });
 
-test("4.4 the promise is durable before the answer leaves", () => {
+test("4.4 the promise is durable before the response is sent", () => {
   const { effects } = step(registered(b, viewIn(2, a), [a]), hear(a, prepareOf(viewIn(2, a))));
   const promised = { term: 2, leaderBootKey: a.bootKey };
   expect(effects).toMatchObject([
@@ -144,21 +144,27 @@ const wordsOf = (view: ContractView) => [
   { says: "snapshot", message: chunkOf(view) },
 ];
 
-test.each(wordsOf(viewIn(4, c)))("4.4 from then on, a $says of a lower term is refused", (word) => {
-  const bound = boundTo5(viewIn(4, c));
-  const { replica, effects } = step(bound, hear(c, word.message));
-  expect(messagesOf(effects, "refusal", c)).toMatchObject([{ reason: "higher-term-promised" }]);
-  expect(replica.log).toEqual(bound.log);
-  expect(replica.incoming).toBeNull();
-});
+test.each(wordsOf(viewIn(4, c)))(
+  "4.4 after a promise, a $says of a lower term is refused",
+  (word) => {
+    const bound = boundTo5(viewIn(4, c));
+    const { replica, effects } = step(bound, hear(c, word.message));
+    expect(messagesOf(effects, "refusal", c)).toMatchObject([{ reason: "higher-term-promised" }]);
+    expect(replica.log).toEqual(bound.log);
+    expect(replica.incoming).toBeNull();
+  },
+);
 
-test.each(wordsOf(viewIn(5, a)))("4.4 from then on, a $says of another boot is refused", (word) => {
-  const bound = boundTo5(viewIn(5, a));
-  const { replica, effects } = step(bound, hear(bootOf(0, 2), word.message));
-  expect(messagesOf(effects, "refusal")).toMatchObject([{ reason: "other-boot-promised" }]);
-  expect(replica.log).toEqual(bound.log);
-  expect(replica.incoming).toBeNull();
-});
+test.each(wordsOf(viewIn(5, a)))(
+  "4.4 after a promise, a $says of another boot is refused",
+  (word) => {
+    const bound = boundTo5(viewIn(5, a));
+    const { replica, effects } = step(bound, hear(bootOf(0, 2), word.message));
+    expect(messagesOf(effects, "refusal")).toMatchObject([{ reason: "other-boot-promised" }]);
+    expect(replica.log).toEqual(bound.log);
+    expect(replica.incoming).toBeNull();
+  },
+);
 
 test.each([
   { says: "append", message: appendOf(viewIn(3, a), { entries }) },
@@ -173,7 +179,7 @@ test.each([
   expect(messagesOf(another.effects, "refusal")).toMatchObject([{ reason: "other-boot-promised" }]);
 });
 
-test("4.6 a leader that follows a higher term leads no more, and declines what waited", () => {
+test("4.6 a leader that follows a higher term steps down, and declines its waiting reads", () => {
   const cluster = serving([a, b, c]);
   cluster.cut(b, c);
   cluster.take(a, { kind: "read", tickets: [7] });
@@ -186,7 +192,7 @@ test("4.6 a leader that follows a higher term leads no more, and declines what w
   expect(ofKind(cluster.take(a, propose(1)), "declined")).toHaveLength(1);
 });
 
-test("4.6 so has one that the contract shows a higher term under another, before it promises", () => {
+test("4.6 a leader steps down when the contract names another leader, even before it promises", () => {
   const cluster = serving([a, b, c]);
   cluster.show(viewIn(2, b), a);
   expect(cluster.replica(a)).toMatchObject({ leadership: null, promised: { term: 1 } });

@@ -16,7 +16,7 @@ const answered = (cluster: Cluster) =>
 const ackIn = (cluster: Cluster, round: number, changes: Parameters<typeof ackOf>[2] = {}) =>
   ackOf(1, cluster.replica(a).log.last, { round, ...changes });
 
-test("9.1 a read is answered once a quorum has confirmed the leader since it came", () => {
+test("9.1 a read is served once a quorum has confirmed the leader after the read arrived", () => {
   const cluster = serving([a, b, c]);
   cluster.cut(b, c);
   const asked = cluster.take(a, read(1));
@@ -28,7 +28,7 @@ test("9.1 a read is answered once a quorum has confirmed the leader since it cam
   expect(answered(cluster)).toEqual([{ tickets: [1], index: 1 }]);
 });
 
-test("9.1 it is answered from the commit index of when it came", () => {
+test("9.1 a read uses the commit index from when it arrived", () => {
   const cluster = serving([a, b, c]);
   cluster.take(a, propose(1));
   cluster.deliver();
@@ -54,7 +54,7 @@ test("9.1 acks that do not count confirm nothing", () => {
   expect(answered(cluster)).toHaveLength(1);
 });
 
-test("9.1 a leader that was deposed answers none", () => {
+test("9.1 a deposed leader serves no reads", () => {
   const cluster = serving([a, b, c]);
   cluster.show(viewOf(rosterOfBoots([a, b, c]), 2, b), b, c);
   cluster.deliver();
@@ -85,7 +85,7 @@ test("9.2 reads that arrive during a round share the next one", () => {
   ]);
 });
 
-test("9.2 no read is answered on the strength of acks that came before it", () => {
+test("9.2 acks from before a read do not confirm it", () => {
   const cluster = serving([a, b, c]);
   cluster.pass(500);
   cluster.cut(b, c);
@@ -109,11 +109,11 @@ test("9.3 a follower's confirmation is enough where it and the leader are a quor
   expect(confirmedReadIndex(cluster.replica(a), b, confirmed)).toEqual({ index: 2, term: 1 });
 });
 
-test("9.3 it is not enough among four members", () => {
+test("9.3 a follower's confirmation is not enough among four members", () => {
   expect(confirmedReadIndex(serving([a, b, c, d]).replica(a), b, term(1))).toBeNull();
 });
 
-test("9.3 it counts only from a valid boot, in the leader's term, and at an active leader", () => {
+test("9.3 a follower's confirmation counts only from a valid boot, in the leader's term, and at an active leader", () => {
   const cluster = serving([a, b, c]);
   const leader = cluster.replica(a);
   expect(confirmedReadIndex(leader, b, undefined)).toBeNull();

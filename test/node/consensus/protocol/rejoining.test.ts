@@ -32,14 +32,14 @@ const entries = chain([
 const rejoinOf = (one: typeof b2) => ({ kind: "rejoin", ...one }) as const;
 const request = { kind: "rejoin-request", term: term(1) } as const;
 
-test("7.1 a recovering boot takes entries", () => {
+test("7.1 a recovering boot accepts entries", () => {
   const blank = restarted(b2, {}, view, [a]);
   const { replica, effects } = step(blank, hear(a, appendOf(view, { entries })));
   expect(replica).toMatchObject({ status: "recovering", log: { last: lastOf(entries) } });
   expect(messagesOf(effects, "ack", a)).toMatchObject([{ status: "recovering", matchIndex: 2 }]);
 });
 
-test("7.1 a recovering boot takes entries from any leader that its disk's promise allows", () => {
+test("7.1 a recovering boot accepts entries from any leader that the promise on its disk allows", () => {
   const promised = { term: term(5), leaderBootKey: a.bootKey };
   for (const [inTerm, leader, isTaken] of [
     [4, a, false],
@@ -62,7 +62,7 @@ test("7.2 a recovering boot does not promise", () => {
   expect(replica.promised).toBeNull();
 });
 
-test("7.2 a recovering boot does not count", () => {
+test("7.2 a recovering boot does not count towards a quorum", () => {
   const cluster = serving([a, b, c]);
   const disk = cluster.crash(b);
   cluster.cut(c);
@@ -74,7 +74,7 @@ test("7.2 a recovering boot does not count", () => {
   expect(commitIndex).toBe(1);
 });
 
-test("7.3 a recovering boot asks the active leader to log its key, again until it is there", () => {
+test("7.3 a recovering boot repeats its rejoin request to the active leader until its key is in the log", () => {
   const blank = restarted(b2, {}, view, [a]);
   const word = hear(a, appendOf(view));
   const asked = step(blank, word);
@@ -92,7 +92,7 @@ test("7.3 a recovering boot asks the active leader to log its key, again until i
   expect(messagesOf(later.effects, "rejoin-request")).toEqual([]);
 });
 
-test("7.3 a leader that is not active is not asked", () => {
+test("7.3 a leader that is not active gets no rejoin request", () => {
   const blank = restarted(b2, {}, view, [a]);
   const { effects } = step(blank, hear(a, appendOf(view, { active: false })));
   expect(messagesOf(effects, "rejoin-request")).toEqual([]);
@@ -122,7 +122,7 @@ test("7.4 the leader ignores a key that the log has named before", () => {
   expect(cluster.replica(a).log.last).toEqual(last);
 });
 
-test("7.4 the leader ignores who is not on the roster, and requests of another term", () => {
+test("7.4 the leader ignores rejoin requests from non-members and for another term", () => {
   const cluster = serving([a, b, c]);
   cluster.take(a, hear(d, request), hear(b2, { ...request, term: term(2) }));
   expect(cluster.replica(a).log.last.index).toBe(1);
@@ -143,7 +143,7 @@ test("7.5 a rejoin is committed by a quorum without that boot", () => {
   expect(cluster.replica(c2).status).toBe("normal");
 });
 
-test("7.5 a boot says that it is normal only once its leader has told it of the commit", () => {
+test("7.5 a boot reports being normal only after its leader has sent the commit index", () => {
   const logged = [...entries, ...chain([[4, rejoinOf(b2)]], lastOf(entries))];
   const word = appendOf(view, { entries: logged, commitIndex: 2 });
   const holding = step(restarted(b2, {}, view, [a]), hear(a, word));
@@ -161,7 +161,7 @@ test("7.5 a boot is not normal before it holds the entry, however far the commit
   expect(step(restarted(b2, {}, view, [a]), hear(a, early)).replica.status).toBe("recovering");
 });
 
-test("7.5 a boot whose rejoin another one's has overtaken is not normal", () => {
+test("7.5 a boot is not normal if a later rejoin has replaced its own", () => {
   const both = chain(
     [
       [4, rejoinOf(b2)],
@@ -176,7 +176,7 @@ test("7.5 a boot whose rejoin another one's has overtaken is not normal", () => 
   expect([3, 4].map(statusAt)).toEqual(["recovering", "recovering"]);
 });
 
-test("7.6 a boot that finds itself replaced, committed, ends", () => {
+test("7.6 a boot halts when its replacement is committed", () => {
   const cluster = serving([a, b, c]);
   cluster.cut(c);
   cluster.start(c2);
@@ -187,7 +187,7 @@ test("7.6 a boot that finds itself replaced, committed, ends", () => {
   expect(ofKind(cluster.effects(c), "halt")).toMatchObject([{ reason: "replaced" }]);
 });
 
-test("7.6 a rejoin of another boot that is not committed ends nobody", () => {
+test("7.6 an uncommitted rejoin of another boot halts no boot", () => {
   const logged = [...entries, ...chain([[4, rejoinOf(c2)]], lastOf(entries))];
   const haltsAt = (commitIndex: number) => {
     const word = appendOf(view, { entries: logged, commitIndex });

@@ -45,7 +45,7 @@ function holding(count: number, committed = 0): Replica {
   return step(registered(b, view, [a, c]), hear(a, word)).replica;
 }
 
-test("5.1 an append that fits is answered by an ack of what now matches", () => {
+test("5.1 a matching append gets an ack with the new match index", () => {
   const word = { previous: lastOf(upTo(1)), entries: entries.slice(1), round: 7 };
   const { replica, effects } = step(holding(1), hear(a, appendOf(view, word)));
   expect(replica.log.shared).toEqual(entries);
@@ -55,7 +55,7 @@ test("5.1 an append that fits is answered by an ack of what now matches", () => 
   ]);
 });
 
-test("5.1 an append behind the end of the log is rejected with where the log ends", () => {
+test("5.1 an append past the end of the log is rejected with the last index as a hint", () => {
   const word = { previous: lastOf(entries), entries: [], round: 7 };
   const { effects } = step(holding(1), hear(a, appendOf(view, word)));
   expect(messagesOf(effects, "reject", a)).toEqual([
@@ -72,7 +72,7 @@ test("5.1 a position matches by its hash, not by its index and term", () => {
   expect(replica.log).toEqual(held.log);
 });
 
-test("5.1 the leader goes back to the hint of a reject, and takes no ack of another hash", () => {
+test("5.1 the leader backs up to the hint of a reject, and ignores an ack with another hash", () => {
   const cluster = serving([a, b, c]);
   cluster.cut(b, c);
   cluster.take(a, propose(1), propose(2));
@@ -88,7 +88,7 @@ test("5.1 the leader goes back to the hint of a reject, and takes no ack of anot
   expect(cluster.replica(a).commitIndex).toBe(3);
 });
 
-test("5.2 entries are durable before the ack leaves", () => {
+test("5.2 entries are durable before the ack is sent", () => {
   const { effects } = step(registered(b, view, [a]), hear(a, appendOf(view, { entries })));
   const writes = ofKind(effects, "persist").flatMap((persist) => persist.writes);
   expect(writes.at(-1)).toEqual({ kind: "entries", after: 0, entries });
@@ -97,7 +97,7 @@ test("5.2 entries are durable before the ack leaves", () => {
   expect(effects.slice(ack).filter(({ kind }) => kind === "persist")).toEqual([]);
 });
 
-test("5.2 the leader sends before its own disk is done, and only its own count waits for that", () => {
+test("5.2 the leader sends entries before they are on its own disk, and counts itself only afterwards", () => {
   const cluster = serving([a, b, c]);
   cluster.holdDisk(a);
   cluster.cut(c);
@@ -175,7 +175,7 @@ test("5.4 the ack of a boot that the log has replaced does not count", () => {
   expect(step(leader, hear(b, ackOf(2, leader.log.last))).replica.commitIndex).toBe(0);
 });
 
-test("5.4 a leader counts itself by the same rule", () => {
+test("5.4 a leader counts itself only if its boot is valid and normal", () => {
   const second = viewOf(roster, 2, a);
   const again = restarted(a2, { entries }, second, [b, c]);
   const promise = promiseOf(second, { last: lastOf(entries) });
@@ -192,7 +192,7 @@ test("5.5 entries that the leader has too are never dropped", () => {
   expect(messagesOf(effects, "ack")).toMatchObject([{ matchIndex: 2 }]);
 });
 
-test("5.5 a real conflict cuts the log from there", () => {
+test("5.5 a real conflict truncates the log from there", () => {
   const other = chain([[1, command(9)]], lastOf(upTo(1)));
   const word = { previous: lastOf(upTo(1)), entries: other };
   const { replica, effects } = step(holding(3), hear(a, appendOf(view, word)));
@@ -203,21 +203,24 @@ test("5.5 a real conflict cuts the log from there", () => {
 test.each([
   { at: "behind", previous: lastOf(upTo(1)) },
   { at: "at the beginning of", previous: origin },
-])("5.6 a cut below the commit index, by an append $at the log, halts the replica", (word) => {
-  const others: readonly Entry[] =
-    word.previous.index === 0
-      ? chain([[1, command(9)]])
-      : chain([[1, command(9)]], lastOf(upTo(1)));
-  const held = holding(3, 2);
-  const message = appendOf(view, { previous: word.previous, entries: others });
-  const { replica, effects } = step(held, hear(a, message));
-  const [halt] = ofKind(effects, "halt");
-  expect(halt?.reason).toBe("invariant");
-  expect(halt?.detail).toContain(`index ${others[0]?.index}`);
-  expect(halt?.detail).toContain("commit index 2");
-  expect(replica.log).toEqual(held.log);
-  expect(ofKind(effects, "persist")).toEqual([]);
-});
+])(
+  "5.6 a truncation below the commit index, by an append $at the log, halts the replica",
+  (word) => {
+    const others: readonly Entry[] =
+      word.previous.index === 0
+        ? chain([[1, command(9)]])
+        : chain([[1, command(9)]], lastOf(upTo(1)));
+    const held = holding(3, 2);
+    const message = appendOf(view, { previous: word.previous, entries: others });
+    const { replica, effects } = step(held, hear(a, message));
+    const [halt] = ofKind(effects, "halt");
+    expect(halt?.reason).toBe("invariant");
+    expect(halt?.detail).toContain(`index ${others[0]?.index}`);
+    expect(halt?.detail).toContain("commit index 2");
+    expect(replica.log).toEqual(held.log);
+    expect(ofKind(effects, "persist")).toEqual([]);
+  },
+);
 
 test("5.6 a leader whose log differs at a committed index halts the replica", () => {
   const previous = { ...lastOf(upTo(2)), hash: hash("ab".repeat(32)) };
@@ -225,7 +228,7 @@ test("5.6 a leader whose log differs at a committed index halts the replica", ()
   expect(ofKind(effects, "halt")).toMatchObject([{ reason: "invariant" }]);
 });
 
-test("5.6 the entry right behind the commit index may still be cut", () => {
+test("5.6 the entry right after the commit index may still be truncated", () => {
   const other = chain([[1, command(9)]], lastOf(upTo(2)));
   const word = { previous: lastOf(upTo(2)), entries: other };
   const { replica, effects } = step(holding(3, 2), hear(a, appendOf(view, word)));
@@ -233,7 +236,7 @@ test("5.6 the entry right behind the commit index may still be cut", () => {
   expect(replica.log.last).toEqual(lastOf(other));
 });
 
-test("5.7 batches are pipelined up to a bound, and the rest leaves with the next ack", () => {
+test("5.7 batches are pipelined up to a limit, and the rest is sent after the next ack", () => {
   const cluster = serving([a, b, c], { batchesInFlightMax: 2 });
   const sent = [1, 2, 3, 4].flatMap((byte) =>
     messagesOf(cluster.take(a, propose(byte)), "append", b).map((message) =>
@@ -247,7 +250,7 @@ test("5.7 batches are pipelined up to a bound, and the rest leaves with the next
   expect(batch?.entries.map(({ index }) => index)).toEqual([4, 5]);
 });
 
-test("5.9 the others learn at once that the log's last entry is committed, and of one before by what follows", () => {
+test("5.9 followers learn at once that the last entry is committed, and of earlier commits with the next append", () => {
   const cluster = serving([a, b, c]);
   cluster.take(a, propose(1), propose(2));
   cluster.forget();

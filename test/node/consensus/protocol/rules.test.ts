@@ -14,7 +14,7 @@ function citedIn(file: string): readonly string[] {
 const own = globSync("test/node/consensus/**/*.test.ts");
 const elsewhere = globSync(["test/node/**/*.test.ts", "test/cluster/**/*.test.ts"]);
 
-test("its first pages are what the members said", () => {
+test("the traces in protocol.md match the recorded transcripts", () => {
   const shown = [...document.matchAll(/```text\n(.*?)```/gs)].map(([, lines]) => lines);
   const said = ["normal-write", "failover"].map((name) =>
     readFileSync(`test/node/consensus/${name}.txt`, "utf8"),

@@ -98,13 +98,13 @@ function signedUnderLoad(rate: number): readonly number[] {
   return signings(cluster.effects(b)).map(({ index }) => index);
 }
 
-test("12.5 each checkpoint is signed, whatever the leader's host says of the time", () => {
+test("12.5 each checkpoint is signed, whatever time the leader's host reports", () => {
   const signed = signedUnderLoad(1);
   expect(signed.length).toBeGreaterThan(5);
   expect(signedUnderLoad(0)).toEqual(signed);
 });
 
-test("12.5 a member tells its peers what it signed", () => {
+test("12.5 a member sends its signature to its peers", () => {
   const { said, entries } = logSaying(null);
   const committed = step(follower, told(entries, 4)).replica;
   const signed = { checkpoint: said, signature: "0x0b" };
@@ -114,7 +114,7 @@ test("12.5 a member tells its peers what it signed", () => {
   expect(messagesOf(effects, "checkpoint-signature", c)).toEqual([vouch]);
 });
 
-test("12.5 a node that is no member signs nothing", () => {
+test("12.5 a node that is not a member signs nothing", () => {
   const { entries } = logSaying(null);
   const learner = registered(d, view, [a]);
   expect(signings(step(learner, told(entries, 4)).effects)).toEqual([]);

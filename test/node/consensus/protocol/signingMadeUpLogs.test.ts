@@ -67,7 +67,7 @@ const convicting = ({ signed, madeUp }: ReturnType<typeof signedInBoth>) =>
 test.each([
   { own: [c2], who: "alone" },
   { own: [b2, c2], who: "with another" },
-] as const)("12.5 what members sign of a made-up log $who convicts none of them", ({ own }) => {
+] as const)("12.5 signatures over a made-up log $who convict no member", ({ own }) => {
   const both = signedInBoth(own, 2);
   expect(both.madeUp.length).toBeGreaterThan(0);
   expect(both.madeUp.some(({ beginning }) => both.truth.beginnings.includes(beginning))).toBe(

@@ -33,7 +33,7 @@ const state = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8, 9, 10);
 const captured = (index: number, bytes = state) =>
   ({ kind: "state-captured", index, state: bytes }) as const;
 
-test("6.1 a state replaces the entries up to its index, but for a tail", () => {
+test("6.1 a snapshot replaces the entries up to its index, except for a tail", () => {
   const cluster = serving([a, b, c], { retainedEntries: 2 });
   cluster.take(a, propose(1, 2, 3, 4));
   cluster.deliver();
@@ -48,7 +48,7 @@ test("6.1 a state replaces the entries up to its index, but for a tail", () => {
   ]);
 });
 
-test("6.1 of large entries the tail has fewer", () => {
+test("6.1 the retained tail has fewer entries if they are large", () => {
   const cluster = serving([a, b, c], { retainedEntries: 100 });
   const payload = new Uint8Array(30 * 1_024 * 1_024);
   const commands = [1, 2, 3, 4].map((ticket) => ({ ticket, payload }));
@@ -58,7 +58,7 @@ test("6.1 of large entries the tail has fewer", () => {
   expect(cluster.replica(a).log.before.index).toBe(3);
 });
 
-test("6.1 a replica goes on from its snapshot and what lies behind it", () => {
+test("6.1 a replica restarts from its snapshot and the entries after it", () => {
   const cluster = serving([a, b, c]);
   cluster.take(a, propose(1, 2, 3));
   cluster.deliver();
@@ -69,7 +69,7 @@ test("6.1 a replica goes on from its snapshot and what lies behind it", () => {
   expect(again.log).toMatchObject({ before: snapshot?.at, last: log.last });
 });
 
-test("6.1 no state stands for entries that are not committed, nor an older one for a newer", () => {
+test("6.1 a snapshot never covers uncommitted entries, and never replaces a newer one", () => {
   const cluster = serving([a, b, c]);
   cluster.cut(b, c);
   cluster.take(a, propose(1));
@@ -132,7 +132,7 @@ test("6.2 a follower whose next entry is gone gets one snapshot to its end, then
   expect(tail).toMatchObject([{ previous: at, entries: [{ index: 4 }] }]);
 });
 
-test("6.2 a repeated ack begets no second stream of chunks", () => {
+test("6.2 a repeated ack starts no second stream of chunks", () => {
   const cluster = serving([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
   cluster.cut(c);
   cluster.take(a, propose(1));
@@ -144,7 +144,7 @@ test("6.2 a repeated ack begets no second stream of chunks", () => {
   expect(messagesOf(cluster.take(a, ack), "snapshot-chunk", c)).toEqual([]);
 });
 
-test("6.2 a transfer that stalled begins again with the snapshot that it had", () => {
+test("6.2 a stalled transfer restarts with the same snapshot", () => {
   const cluster = serving([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
   cluster.cut(c);
   cluster.take(a, propose(1));
@@ -160,7 +160,7 @@ test("6.2 a transfer that stalled begins again with the snapshot that it had", (
   expect(chunks.map(({ at, offset }) => [at.index, offset])).toEqual([[2, 0]]);
 });
 
-test("6.2 a follower that takes a snapshot without end keeps its leader's log for a while only", () => {
+test("6.2 a leader retains its log only for a limited time for a transfer that never ends", () => {
   const cluster = serving([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
   cluster.cut(c);
   cluster.take(a, propose(1));
@@ -192,7 +192,7 @@ test("6.2 a follower that takes a snapshot without end keeps its leader's log fo
   expect(cluster.replica(c).commitIndex).toBe(cluster.replica(a).commitIndex);
 });
 
-test("6.2 a follower that catches up after a snapshot finds the log that it lacks, whatever states are taken", () => {
+test("6.2 a leader retains the entries that a follower needs after a snapshot, even if it takes newer ones", () => {
   const cluster = serving([a, b, c], { retainedEntries: 0 });
   cluster.cut(c);
   cluster.take(a, propose(1));
@@ -236,7 +236,7 @@ test.each([
   },
 );
 
-test("6.2 a laggard catches up by chunks", () => {
+test("6.2 a lagging follower catches up from a snapshot in chunks", () => {
   const cluster = serving([a, b, c], { retainedEntries: 0, chunkBytesMax: 3 });
   cluster.cut(c);
   cluster.take(a, propose(1, 2));
@@ -286,7 +286,7 @@ test("6.3 an installed snapshot keeps a suffix of the log that continues it", ()
   ]);
 });
 
-test("6.3 an installed snapshot drops what does not continue it", () => {
+test("6.3 an installed snapshot drops entries that do not continue it", () => {
   const others = chain([
     [1, termStart(roster)],
     [1, command(7)],
@@ -301,7 +301,7 @@ test("6.3 an installed snapshot drops what does not continue it", () => {
   ]);
 });
 
-test("6.3 what is committed already is not installed again", () => {
+test("6.3 a snapshot of entries that are already committed is not installed", () => {
   const follower = registered(b, view, [a]);
   const word = appendOf(view, { entries, commitIndex: 3 });
   const { effects } = step(step(follower, hear(a, word)).replica, hear(a, chunk));
@@ -310,7 +310,7 @@ test("6.3 what is committed already is not installed again", () => {
   expect(messagesOf(effects, "ack", a)).toMatchObject([{ matchIndex: 2 }]);
 });
 
-test("7.6 a boot that learns from a snapshot that it was replaced ends", () => {
+test("7.6 a boot halts when a snapshot shows that it was replaced", () => {
   const other = bootOf(1, 2);
   const rejoin = { kind: "rejoin", member: other.member, bootKey: other.bootKey } as const;
   const [start, named] = chain([
@@ -329,7 +329,7 @@ test("7.6 a boot that learns from a snapshot that it was replaced ends", () => {
   expect(ofKind(effects, "halt")).toMatchObject([{ reason: "replaced" }]);
 });
 
-test("8.1 a chunk does not show its leader to be active: only an append says so", () => {
+test("8.1 a snapshot chunk does not show that its leader is active, only an append does", () => {
   const follower = registered(b, view, [a]);
   const first = step(follower, hear(a, chunk)).replica;
   expect(first.following).toMatchObject({ leader: a, active: false });

@@ -17,7 +17,7 @@ function withStalled(...stalled: readonly Boot[]): Cluster {
   return cluster;
 }
 
-test("8.17 a leader whose disk is stalled hands over once, and the others go on", () => {
+test("8.17 a leader whose disk is stalled hands over once, and the others continue", () => {
   const cluster = withStalled(a);
   const view = govern(cluster, first, 60_000, () => all);
   expect(view).toMatchObject({ leader: b.member, mandate: 2 });
@@ -34,7 +34,7 @@ test("8.17 a leader whose disk is slow, but completes its writes, stays", () => 
   }
 });
 
-test("8.17 a leader whose disk is stalled stays if the others are no quorum without it", () => {
+test("8.17 a leader whose disk is stalled stays if the others are not a quorum without it", () => {
   const cluster = withStalled(a, c);
   expect(govern(cluster, first, 60_000, () => all)).toEqual(first);
   cluster.releaseDisk(a);

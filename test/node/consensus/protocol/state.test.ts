@@ -28,7 +28,7 @@ import { serving, setCluster } from "./cluster.ts";
 
 const roster = rosterOfBoots([a, b, c]);
 
-test("3.1 a promise does not leave before it is durable", () => {
+test("3.1 a promise is not sent before it is durable", () => {
   const cluster = setCluster([a, b, c]);
   cluster.cut(c);
   cluster.holdDisk(b);
@@ -41,7 +41,7 @@ test("3.1 a promise does not leave before it is durable", () => {
   expect(cluster.replica(a).leadership?.stage).toBe("active");
 });
 
-test("3.1 an ack does not leave before its entries are durable", () => {
+test("3.1 an ack is not sent before its entries are durable", () => {
   const cluster = serving([a, b, c]);
   cluster.cut(c);
   cluster.holdDisk(b);
@@ -54,7 +54,7 @@ test("3.1 an ack does not leave before its entries are durable", () => {
   expect(cluster.replica(a).commitIndex).toBe(2);
 });
 
-test("3.1 word of a snapshot does not leave before it is durable", () => {
+test("3.1 a snapshot is not acknowledged before it is durable", () => {
   const cluster = serving([a, b, c], { retainedEntries: 0 });
   cluster.cut(c);
   cluster.take(a, propose(1, 2));
@@ -113,7 +113,7 @@ test("3.2 the bytes that are hashed are the bytes that are sent and stored", () 
   expect(own?.hash).toBe(sha256(sent?.previous.hash ?? noHash, own?.bytes ?? new Uint8Array()));
 });
 
-test("3.6 a snapshot carries who speaks for whom, and the tree over what it replaces", () => {
+test("3.6 a snapshot carries the valid boots, and the tree over the entries that it replaces", () => {
   const cluster = serving([a, b, c], { retainedEntries: 0 });
   const again = bootOf(1, 2);
   cluster.start(again, cluster.crash(b));
@@ -132,7 +132,7 @@ test("3.6 a snapshot carries who speaks for whom, and the tree over what it repl
   expect(fresh.membership.rosters.map(({ roster: { hash: of } }) => of)).toEqual([roster.hash]);
 });
 
-test("3.6 a snapshot's fold ends where the snapshot ends", () => {
+test("3.6 a snapshot's membership is that at the snapshot's last index", () => {
   const cluster = serving([a, b, c], { retainedEntries: 0 });
   cluster.take(a, propose(1));
   cluster.deliver();

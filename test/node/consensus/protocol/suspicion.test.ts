@@ -28,7 +28,7 @@ const following = step(registered(b, view, [a, c]), hear(a, appendOf(view))).rep
 const votesAt = (replica: Replica, ms: number) =>
   ofKind(takeAll(replica, [tick(ms)]).effects, "sign-vote").length;
 
-test("8.1 a member suspects a leader of which it has heard no append for SUSPECT_AFTER_MS", () => {
+test("8.1 a member suspects a leader from which it has had no append for SUSPECT_AFTER_MS", () => {
   expect(votesAt(following, 1_000)).toBe(0);
   expect(votesAt(following, 1_001)).toBe(1);
   const heard = takeAll(following, [tick(600), hear(a, appendOf(view))]).replica;
@@ -36,14 +36,14 @@ test("8.1 a member suspects a leader of which it has heard no append for SUSPECT
   expect(votesAt(heard, 1_601)).toBe(1);
 });
 
-test("8.14 what the cluster has decided counts in place of SUSPECT_AFTER_MS", () => {
+test("8.14 the cluster-wide timeout overrides SUSPECT_AFTER_MS", () => {
   const changed = { kind: "timeout-changed", suspectAfterMs: 5_000 } as const;
   const patient = step(following, changed).replica;
   expect(votesAt(patient, 5_000)).toBe(0);
   expect(votesAt(patient, 5_001)).toBe(1);
 });
 
-test("8.1 other messages of the leader are no sign that it leads", () => {
+test("8.1 other messages from the leader do not reset the timeout", () => {
   const told = takeAll(following, [tick(900), hear(a, reportOf(1))]).replica;
   const more = takeAll(told, [hear(c, reportOf(1))]).replica;
   expect(votesAt(more, 1_001)).toBe(1);
@@ -55,7 +55,7 @@ function idleSince(ms: number): Replica {
   return takeAll(following, [tick(ms), see(second)]).replica;
 }
 
-test("8.1 a member suspects a leader whose term-start is not committed by then", () => {
+test("8.1 a member suspects a leader whose term-start is not committed within the timeout", () => {
   const second = viewOf(roster, 2, c);
   const idle = appendOf(second, { active: false });
   const told = takeAll(idleSince(500), [tick(1_400), hear(c, idle)]).replica;
@@ -65,7 +65,7 @@ test("8.1 a member suspects a leader whose term-start is not committed by then",
   expect(votesAt(active, 1_501)).toBe(0);
 });
 
-test("8.1 a leader does not suspect itself, nor a node that is no member anybody", () => {
+test("8.1 a leader does not suspect itself, and a non-member suspects nobody", () => {
   const leader = takeAll(registered(a, view, [b, c]), [tick(59_900), hear(b, reportOf(1))]).replica;
   expect(votesAt(leader, 60_000)).toBe(0);
   const stranger = registered(d, view, [a, b, c]);
@@ -73,7 +73,7 @@ test("8.1 a leader does not suspect itself, nor a node that is no member anybody
   expect(votesAt(told, 60_000)).toBe(0);
 });
 
-test("8.1 members lose confidence in a leader that speaks, and hears none of them", () => {
+test("8.1 members lose confidence in a leader that can send but not receive", () => {
   const cluster = serving([a, b, c]);
   cluster.pass(1_000);
   cluster.cut(a);
@@ -95,7 +95,7 @@ function afterIdleTerms(count: number): Replica {
   return takeAll(following, [...views, viewOf(roster, count + 2, c)].map(see)).replica;
 }
 
-test("8.2 each term that never became active doubles the patience with the next, up to 32 times", () => {
+test("8.2 each term that never became active doubles the timeout for the next, up to 32 times", () => {
   const patiences = [0, 1, 2, 3, 5, 6, 9].map((count) => {
     const waiting = afterIdleTerms(count);
     return [1, 2, 4, 8, 16, 32, 64].filter((times) => votesAt(waiting, times * 1_000) === 0).at(-1);
@@ -110,13 +110,13 @@ test("8.2 a term that became active ends the doubling", () => {
   expect(votesAt(next, 1_001)).toBe(1);
 });
 
-test("8.2 the patience with a leader that is active is not doubled", () => {
+test("8.2 the timeout for an active leader is not doubled", () => {
   const fifth = viewOf(roster, 7, a);
   const active = takeAll(afterIdleTerms(4), [see(fifth), hear(a, appendOf(fifth))]).replica;
   expect(votesAt(active, 1_001)).toBe(1);
 });
 
-test("8.3 a leader that answers while too few members are normal is not suspected", () => {
+test("8.3 a leader that responds while too few members are normal is not suspected", () => {
   const forgot = reportOf(2, { status: "recovering" });
   const waiting = takeAll(idleSince(0), [tick(900), hear(c, forgot), hear(a, forgot)]).replica;
   expect(votesAt(waiting, 1_001)).toBe(0);
@@ -137,7 +137,7 @@ function votesWhileWaiting(times: number, confirmed = true) {
   return ofKind(cluster.effects(bootOf(1, 2)), "sign-vote").length > 0;
 }
 
-test("8.3 nor is it for forty times the usual patience", () => {
+test("8.3 a leader that waits for members is suspected only after forty times the usual timeout", () => {
   expect([79, 81].map((times) => votesWhileWaiting(times))).toEqual([false, true]);
 });
 
@@ -145,7 +145,7 @@ test("8.3 a leader that waits for the chain to confirm its term is not suspected
   expect(votesWhileWaiting(200, false)).toBe(false);
 });
 
-test("8.3 where members of an active leader restart, that time begins with its last sign", () => {
+test("8.3 the wait for restarted members starts at the active leader's last sign of life", () => {
   const five = [a, b, c, d, bootOf(4)] as const;
   const cluster = serving(five);
   cluster.pass(60_000);
@@ -159,7 +159,7 @@ test("8.3 where members of an active leader restart, that time begins with its l
   expect(votes).toEqual([]);
 });
 
-test("8.3 a leader that does not answer is suspected all the same", () => {
+test("8.3 a leader that does not respond is suspected even while too few members are normal", () => {
   const forgot = reportOf(2, { status: "recovering" });
   const silent = takeAll(idleSince(0), [hear(c, forgot), tick(900), hear(a, forgot)]).replica;
   expect(votesAt(silent, 1_001)).toBe(1);
@@ -172,7 +172,7 @@ function voted(): Replica {
   return step(doubting, { kind: "vote-signed", vote }).replica;
 }
 
-test("8.9 a member that hears the leader again takes its vote back from its peers", () => {
+test("8.9 a member that hears the leader again withdraws its vote from its peers", () => {
   const { replica, effects } = takeAll(voted(), [hear(a, appendOf(view)), tick(1_100)]);
   const withdrawal = { kind: "confidence", mandate: 1 };
   expect(messagesOf(effects, "confidence", a)).toEqual([withdrawal]);
@@ -181,7 +181,7 @@ test("8.9 a member that hears the leader again takes its vote back from its peer
   expect(ofKind(effects, "cast-vote")).toEqual([]);
 });
 
-test("8.9 it withdraws on the chain too what it cast there", () => {
+test("8.9 a member also withdraws a vote that it cast on the chain", () => {
   const cast = takeAll(voted(), [tick(3_100)]);
   expect(ofKind(cast.effects, "cast-vote")).toHaveLength(1);
   const { effects } = takeAll(cast.replica, [hear(a, appendOf(view)), tick(3_200)]);
@@ -190,7 +190,7 @@ test("8.9 it withdraws on the chain too what it cast there", () => {
   ]);
 });
 
-test("8.9 a vote that was taken back counts no more", () => {
+test("8.9 a withdrawn vote no longer counts", () => {
   const deadline = 1_700_000_120;
   const other = registered(c, view, [a, b]);
   const heard = takeAll(other, [tick(2_001), hear(b, voteOf(1, c, deadline))]).replica;
@@ -201,7 +201,7 @@ test("8.9 a vote that was taken back counts no more", () => {
   expect(ofKind(own.effects, "submit-no-confidence")).toEqual([]);
 });
 
-test("8.12 what a member itself missed is no silence of the leader: its patience begins again", () => {
+test("8.12 time in which a member itself was paused does not count as silence of the leader", () => {
   const back = step(following, tick(5_000)).replica;
   expect(back.suspicion.sinceMs).toBeNull();
   // Only a quarter of a suspicion time counts of the gap.
@@ -209,7 +209,7 @@ test("8.12 what a member itself missed is no silence of the leader: its patience
   expect(votesAt(back, 5_751)).toBe(1);
 });
 
-test("8.12 nor does a leader that stood still take its members for silent", () => {
+test("8.12 a leader that was paused does not treat its members as silent", () => {
   const leads = serving([a, b, c], { removeAfterMs: 3_000 });
   leads.cut(b, c);
   leads.take(a, tick(9_000));

@@ -32,7 +32,7 @@ const three = rosterOfBoots([a, b, c]);
 const holds = (entries: readonly Entry[]): { last: Position } => ({ last: lastOf(entries) });
 const bodiesOf = ({ log }: Replica) => log.shared.slice(0, log.last.index).map(({ body }) => body);
 
-test("4.8 promises of a quorum are enough, the leader's own among them", () => {
+test("4.8 promises from a quorum are enough, including the leader's own", () => {
   const view = viewOf(three, 1, a);
   const own = synced(registered(a, view, [b, c])).replica;
   expect(own.leadership?.stage).toBe("gathering");
@@ -76,7 +76,7 @@ test("4.8 a promise of another term does not count", () => {
 });
 
 test.each([3, 4])(
-  "4.11 over a log whose last term is %i, term 3 gives way to a later one",
+  "4.11 a leader that finds a log whose last term is %i replaces its term 3 with a later one",
   (inTerm) => {
     const view = viewOf(three, 3, a);
     const over = { index: 1, term: term(inTerm), hash: noHash };
@@ -105,7 +105,7 @@ test("4.12 a promise of a boot that the greatest log has replaced does not count
   expect(valid.leadership?.stage).toBe("starting");
 });
 
-test("4.16 until its term-start is committed a leader serves nobody", () => {
+test("4.16 a leader serves no requests until its term-start is committed", () => {
   const view = viewOf(three, 1, a);
   const own = synced(registered(a, view, [b, c])).replica;
   const starting = synced(step(own, hear(b, promiseOf(view))).replica).replica;

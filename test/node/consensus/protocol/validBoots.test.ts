@@ -41,7 +41,7 @@ test("3.3 a member's latest rejoin names its valid boot, committed or not", () =
   expect(validBoot(membership, genesis, a.member)).toBe(a.bootKey);
 });
 
-test("3.3 a cold term-start names all valid boots anew", () => {
+test("3.3 a cold term-start replaces all valid boots", () => {
   const again = [bootOf(0, 2), b, c];
   const membership = fold([1, startOf([a, b, c])], [1, rejoinOf(b2)], [2, startOf(again, true)]);
   const valid = again.map(({ member }) => validBoot(membership, genesis, member));
@@ -53,7 +53,7 @@ test("3.3 a later term-start that is not cold brings no older boot back", () => 
   expect(validBoot(membership, genesis, b.member)).toBe(b2.bootKey);
 });
 
-test("3.3 a member that was admitted again speaks by the boot of its new admission", () => {
+test("3.3 a readmitted member counts by the boot of its new admission", () => {
   const membership = fold(
     [1, startOf([a, b, c])],
     [2, startOf([a, b])],
@@ -70,21 +70,21 @@ test("3.3 the contract's roster decides only for a member that no term-start lis
   expect(validBoot(membership, grown, a.member)).toBe(a.bootKey);
 });
 
-test("3.4 every boot key that the log named is remembered, whoever speaks now", () => {
+test("3.4 every boot key that the log named is remembered, even if it is no longer valid", () => {
   const again = [bootOf(0, 2), bootOf(1, 4), bootOf(2, 2)];
   const bodies = [startOf([a, b, c]), rejoinOf(b2), rejoinOf(b3), startOf(again, true)];
   const { named } = fold(...bodies.map((body) => [1, body] as const));
   expect(named).toEqual(new Set([a, b, c, b2, b3, ...again].map(({ bootKey }) => bootKey)));
 });
 
-test("3.5 the rosters behind the last settled term-start are in play", () => {
+test("3.5 all rosters from the last committed term-start on are still needed", () => {
   const membership = fold([1, startOf([a, b, c])], [2, startOf([a, b])], [3, startOf([a, b, d])]);
   const inPlay = (at: number) =>
     dropReplacedRosters(membership, at).rosters.map(({ index }) => index);
   expect([0, 1, 2, 3].map(inPlay)).toEqual([[1, 2, 3], [1, 2, 3], [2, 3], [3]]);
 });
 
-test("3.5 an entry of its own term behind a term-start shows that this was committed", () => {
+test("3.5 a later entry of the same term shows that a term-start was committed", () => {
   const started: readonly InTerm[] = [
     [1, startOf([a, b, c])],
     [2, startOf([a, b])],
@@ -96,7 +96,7 @@ test("3.5 an entry of its own term behind a term-start shows that this was commi
   expect(inPlay(...started, [3, startOf([a, b])])).toEqual([1, 2, 3]);
 });
 
-test("3.5 a member that only an earlier roster in play lists keeps its boot until that is settled", () => {
+test("3.5 a removed member keeps its valid boot until the removal is committed", () => {
   const membership = fold(
     [1, startOf([a, b, c])],
     [1, rejoinOf(bootOf(2, 2))],
@@ -107,7 +107,7 @@ test("3.5 a member that only an earlier roster in play lists keeps its boot unti
   expect(validBoot(dropReplacedRosters(membership, 3), contract, c.member)).toBeUndefined();
 });
 
-test("3.5 so does one that two changes in a row have removed, neither of them settled", () => {
+test("3.5 a member keeps its valid boot through two uncommitted changes in a row", () => {
   const membership = fold([1, startOf([a, b, c])], [2, startOf([a, b])], [3, startOf([a])]);
   const contract = rosterOfBoots([a]);
   expect(validBoot(membership, contract, c.member)).toBe(c.bootKey);
@@ -128,12 +128,12 @@ test("3.7 a boot that registered is normal as soon as the roster lists it", () =
   expect(step(listing, see(view)).replica.status).toBe("normal");
 });
 
-test("3.7 a boot that registered is not normal while the roster lists another of its member", () => {
+test("3.7 a boot that registered is not normal while the roster lists another boot for its member", () => {
   const other = viewOf(rosterOfBoots([a, b2, c]), 4, a);
   expect(registered(b, other, [a]).status).toBe("recovering");
 });
 
-test("3.7 a registered boot whose log has another boot speak must rejoin", () => {
+test("3.7 a registered boot must rejoin if its log names another boot for its member", () => {
   const listed = viewOf(rosterOfBoots([a, b2, c]), 4, a, genesis);
   const fresh = registered(b2, listed, [a]);
   expect(fresh.status).toBe("normal");
@@ -148,7 +148,7 @@ test("3.7 a registered boot whose log has another boot speak must rejoin", () =>
   expect(messagesOf(asked.effects, "rejoin-request", a)).toHaveLength(1);
 });
 
-test("3.7 being listed makes no boot normal that did not register", () => {
+test("3.7 a boot that did not register does not become normal by being listed", () => {
   expect(restarted(b, {}, view).status).toBe("recovering");
 });
 

@@ -44,13 +44,13 @@ test("2.1 the roster's hash covers slot, wallet and boot key of each member in s
   expect(new Set([plain, of(memberAt(0)), ...others]).size).toBe(5);
 });
 
-test("2.1 whatever else is known of a member stays outside the roster and its hash", () => {
+test("2.1 a member's other fields stay out of the roster and its hash", () => {
   const known = { ...memberAt(0), endpoint: "https://a.example" };
   const roster = createRoster([known], sha256);
   expect(roster).toEqual(createRoster([memberAt(0)], sha256));
 });
 
-test("2.2 of four members, two promises are too few and three are enough", () => {
+test("2.2 four members need three promises, not two", () => {
   const cluster = setCluster([a, b, c, d]);
   cluster.cut(c, d);
   cluster.show(view);
@@ -62,7 +62,7 @@ test("2.2 of four members, two promises are too few and three are enough", () =>
   expect(cluster.replica(a).leadership?.stage).toBe("active");
 });
 
-test("2.2 of four members, two that hold an entry are too few and three are enough", () => {
+test("2.2 four members need three copies of an entry, not two", () => {
   const cluster = serving([a, b, c, d]);
   cluster.cut(c, d);
   cluster.take(a, propose(1));
@@ -74,7 +74,7 @@ test("2.2 of four members, two that hold an entry are too few and three are enou
   expect(cluster.replica(a).commitIndex).toBe(2);
 });
 
-test("2.2 of four members, two votes are too few and three are enough", () => {
+test("2.2 four members need three votes, not two", () => {
   const member = registered(b, view, [a, c, d]);
   const deadline = 1_700_000_060;
   const doubting = takeAll(member, [tick(2_001), hear(c, voteOf(1, c, deadline))]);
@@ -86,7 +86,7 @@ test("2.2 of four members, two votes are too few and three are enough", () => {
   expect(submitted?.signatures.map(({ member: id }) => id)).toEqual([b, c, d].map((m) => m.member));
 });
 
-test("2.2 of four members, two signatures certify nothing and three do", () => {
+test("2.2 four members need three signatures for a certificate, not two", () => {
   const checkpoint = {
     beginning: genesisOf(four),
     index: 1,

@@ -55,7 +55,7 @@ type Answer = { readonly nonce?: string; readonly certificate?: string; readonly
 
 const ownRights = ["/v3/auth/user/get", { name: user }] as const;
 
-test("a workload is a user by its certificate, and may have a token by that", async () => {
+test("a workload's certificate identifies it as a user, and can be exchanged for a token", async () => {
   const { post, prove } = await startStore();
   expect(await post(...ownRights)).toMatchObject({ error: "etcdserver: user name is empty" });
   const { certificate: cert = "", ...admitted } = await prove();
@@ -76,7 +76,7 @@ test("a certificate from a clock that was ahead is refused after the correction"
   });
 });
 
-test("it is nobody once it is struck off, though its certificate has not ended", async () => {
+test("a deleted workload user is refused, although its certificate has not expired", async () => {
   const { ask, post, prove } = await startStore();
   const { certificate: cert = "" } = await prove();
   await ask("etcdserverpb.Auth/UserDelete", { name: user });
@@ -85,7 +85,7 @@ test("it is nobody once it is struck off, though its certificate has not ended",
   expect(await post("/login", {}, { cert, key })).toMatchObject({ code: "login.refused" });
 });
 
-test("a nonce counts once, and none that is made up", async () => {
+test("a nonce is accepted once, and a made-up one never", async () => {
   const { post } = await startStore();
   const { nonce } = await post("/admission", {});
   expect(await post("/admission", { nonce })).toHaveProperty("certificate");
@@ -98,18 +98,21 @@ test("a nonce counts once, and none that is made up", async () => {
 test.each<[string, KeyObject]>([
   ["was signed by others", generateKeyPairSync("ed25519").privateKey],
   ["was signed by its own key", keys.privateKey],
-])("a certificate that %s says nothing, and ends no connection", async (_what, authority) => {
-  const { post, prove } = await startStore();
-  await prove();
-  const of = { publicKey: keys.publicKey, endsAt: new Date(Date.now() + 60_000) };
-  const cert = certifyClient(authority, { unit, name }, of);
-  for (const _ of [1, 2]) {
-    const refused = { error: "etcdserver: user name is empty" };
-    expect(await post(...ownRights, { cert, key })).toMatchObject(refused);
-  }
-});
+])(
+  "a certificate that %s identifies nobody, and does not end the connection",
+  async (_what, authority) => {
+    const { post, prove } = await startStore();
+    await prove();
+    const of = { publicKey: keys.publicKey, endsAt: new Date(Date.now() + 60_000) };
+    const cert = certifyClient(authority, { unit, name }, of);
+    for (const _ of [1, 2]) {
+      const refused = { error: "etcdserver: user name is empty" };
+      expect(await post(...ownRights, { cert, key })).toMatchObject(refused);
+    }
+  },
+);
 
-test("a key that is none gets no certificate", async () => {
+test("an invalid public key gets no certificate", async () => {
   const { prove } = await startStore(async () => ({ user, publicKey: "04" }));
   expect(await prove()).toMatchObject({ code: "login.refused" });
 });

@@ -1,7 +1,7 @@
 /** Callers that have not identified themselves learn how to do so, but not that somebody else has the permission. */
 import { expect, test } from "vitest";
 import { createDenialHandler } from "../../../../node/src/http/auth/caller.ts";
-import { answerProblem } from "../../../../node/src/http/message/problem.ts";
+import { problemResponse } from "../../../../node/src/http/message/problem.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 
@@ -9,7 +9,7 @@ const answerTo = (token: string | undefined, error: Error) => {
   try {
     return createDenialHandler({ token, socket: null })(error);
   } catch (refused) {
-    const { status, headers, body } = answerProblem(refused);
+    const { status, headers, body } = problemResponse(refused);
     return { status, headers, ...(JSON.parse(body) as { code: string; detail: string }) };
   }
 };
@@ -30,7 +30,7 @@ test.each(denials)("$message: without a token it is 401, with one 403", (denial)
   expect(answerTo("somebody's", denial)).toMatchObject(denied);
 });
 
-test("what is no matter of permissions stays what it is", () => {
+test("an error that is not about permissions is passed on unchanged", () => {
   const error = new CallError({ code: "leader.unknown" }, "nobody leads");
   expect(answerTo(undefined, error)).toMatchObject({ status: 503, code: "leader.unknown" });
 });

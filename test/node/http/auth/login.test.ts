@@ -56,7 +56,7 @@ function node(
   return { store, login, messageFor, signIn, countWith };
 }
 
-test("the contract's owner is root, for as long as that is so", async () => {
+test("the contract's owner is root for as long as it is the owner", async () => {
   let owner = own;
   const { store, signIn, countWith } = node(() => owner);
   const { status: answered, token = "" } = await signIn();
@@ -70,7 +70,7 @@ test("the contract's owner is root, for as long as that is so", async () => {
   expect(await signIn()).toMatchObject({ status: 401, code: "login.refused" });
 });
 
-test("a wallet is a user by its address, however root has spelled it", async () => {
+test("a wallet's address identifies its user, in whatever letter case the user was added", async () => {
   const { store, signIn, countWith } = node(() => own);
   expect(await signIn(stranger)).toMatchObject({ status: 401 });
   const user = { name: stranger.address, options: { no_password: true } };
@@ -80,7 +80,7 @@ test("a wallet is a user by its address, however root has spelled it", async () 
   expect(await countWith(token)).toBe(403);
 });
 
-test("the text is one that wallets know", async () => {
+test("the login message is valid Sign-In with Ethereum", async () => {
   const message = await node(() => own).messageFor(own);
   const said = parseSiweMessage(message);
   expect(said).toMatchObject({ address: account.address, domain: new URL(leaderUrl).host });
@@ -95,7 +95,7 @@ test.each<[string, Partial<LoginDomain>]>([
   ["scheme", { endpoint: leaderUrl.replace("http:", "https:") }],
   ["chain", { chainId: 1 }],
   ["cluster", { contract: `0x${"34".repeat(20)}` }],
-])("what was signed for another %s does not count", async (_what, other) => {
+])("a signature for another %s is refused", async (_what, other) => {
   const { login, messageFor } = node(() => own);
   const offered = parseSiweMessage(await messageFor(own));
   const issuedAt = offered.issuedAt?.toISOString() ?? "";
@@ -108,7 +108,7 @@ test.each<[string, Partial<LoginDomain>]>([
   expect(await sign(place)).toMatchObject({ status: 200 });
 });
 
-test("a signature counts once, for its own wallet, and over the whole text", async () => {
+test("a signature is valid once, for its own wallet, and only over the whole message", async () => {
   const { login, messageFor } = node(() => own);
   const message = await messageFor(own);
   const signature = await account.signMessage({ message });
@@ -130,7 +130,7 @@ test("a signature counts once, for its own wallet, and over the whole text", asy
   expect((await login({ message, signature })).detail).toMatch(/the nonce/);
 });
 
-test("a hardware wallet signs in, whose v is 0 or 1", async () => {
+test("a hardware wallet's signature with v 0 or 1 is accepted", async () => {
   const { login, messageFor } = node(() => own);
   const message = await messageFor(own);
   const signed = await account.signMessage({ message });
@@ -145,7 +145,7 @@ test("a signature may be pasted with blanks around it, and in capitals", async (
   expect(await login({ message, signature })).toMatchObject({ status: 200 });
 });
 
-test("wrong signatures for an address without code stay 401, and ask the chain once", async () => {
+test("wrong signatures for an address without code get 401, and cause only one contract call", async () => {
   const callContract = vi.fn<AppOptions["callContract"]>().mockResolvedValue("0x");
   const { login, messageFor } = node(() => own, {}, { callContract });
   const message = await messageFor(own);
@@ -156,7 +156,7 @@ test("wrong signatures for an address without code stay 401, and ask the chain o
   expect(callContract).toHaveBeenCalledTimes(1);
 });
 
-test("a multisig that owns the contract is root if it says that it signed, and is asked only so often", async () => {
+test("a multisig that owns the contract is root if it confirms the signature, and calls to it are rate-limited", async () => {
   const multisig = `0x${"5a".repeat(20)}`;
   const signature = `0x${"ab".repeat(130)}` as const;
   const callContract = vi.fn<AppOptions["callContract"]>();
@@ -196,13 +196,13 @@ test.each([
   [{ address: "0x12" }, "address"],
   [{ address: 5 }, "address"],
   [{ name: "root" }, "name"],
-])("%j is told what was expected", async (body, name) => {
+])("the body %j is refused with what was expected", async (body, name) => {
   const { status: answered, text } = await node(() => own).login(body);
   expect(answered).toBe(400);
   expect(text).toContain(`${name}`);
 });
 
-test("before the node knows its cluster there is nothing to sign", async () => {
+test("login fails with 503 until the node knows its cluster", async () => {
   const chain = { ...status.chain, contract: null };
   const { login } = node(() => own, { status: () => ({ ...status, chain }) });
   expect(await login({ address: own })).toMatchObject({ status: 503, code: "node.unavailable" });

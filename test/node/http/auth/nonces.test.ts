@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createNonces } from "../../../../node/src/http/auth/nonces.ts";
 
-test("a nonce counts once, within its time, and where it was given", () => {
+test("a nonce is valid once, within its lifetime, and only where it was issued", () => {
   let nowMs = 1_000;
   const nonces = createNonces(100, () => nowMs);
   const [first, second, third] = [nonces.issue(), nonces.issue(), nonces.issue()];
@@ -18,7 +18,7 @@ test("a nonce counts once, within its time, and where it was given", () => {
   expect(createNonces(100, () => nowMs).consume(nonces.issue())).toBe(false);
 });
 
-test("nobody makes up a nonce, nor a second form of one", () => {
+test("a forged or re-encoded nonce is refused", () => {
   const nonces = createNonces(100);
   const nonce = nonces.issue();
   const later = `${nonce.slice(0, 20)}ffffffffffff${nonce.slice(32)}`;

@@ -73,7 +73,7 @@ async function startStore() {
 const denied = "etcdserver: permission denied";
 const nobody = "etcdserver: user name is empty";
 
-test("its common name is the user, in JSON and in gRPC", async () => {
+test("a certificate's common name is the user, in JSON and in gRPC", async () => {
   const { post, postOverHttp2, range } = await startStore();
   const ada = await operators.issue({ subject: "CN=ada, O=somebody" });
   // Ada is a known user without permission, not an unknown caller.
@@ -88,20 +88,20 @@ test("its common name is the user, in JSON and in gRPC", async () => {
   expect(await post("/increment", {}, root)).not.toContain("unauthorized");
 });
 
-test("without one, everything is as before", async () => {
+test("a client without a certificate is anonymous", async () => {
   const { post, range } = await startStore();
   expect(await post("/v3/kv/range", { key }, {})).toContain(nobody);
   expect(await range({})).toBe(nobody);
 });
 
-test("a token counts for more than a certificate, and so does a wrong one", async () => {
+test("a token takes precedence over a certificate, even an invalid token", async () => {
   const { post } = await startStore();
   const root = await operators.issue({ subject: "CN=root" });
   const headers = { authorization: "made up" };
   expect(await post("/v3/auth/user/list", {}, root, headers)).toContain("invalid auth token");
 });
 
-test("a page that has a browser send something does nothing by that browser's certificate", async () => {
+test("a web page cannot use the browser's client certificate", async () => {
   const { post } = await startStore();
   const root = await operators.issue({ subject: "CN=root" });
   for (const origin of ["https://elsewhere.example", "null"]) {
@@ -118,21 +118,21 @@ test.each<[string, Wanted]>([
   ["names two users", { subject: "CN=ada, CN=root" }],
   ["names nobody", { subject: "O=root" }],
   ["names a wallet, which signs for itself", { subject: `CN=${wallet}` }],
-])("one that %s makes nobody of its client", async (_what, wanted) => {
+])("a certificate that %s leaves its client anonymous", async (_what, wanted) => {
   const { post, range } = await startStore();
   const identity = await operators.issue(wanted);
   expect(await post("/v3/auth/user/list", {}, identity)).toContain(nobody);
   expect(await range(identity)).toBe(nobody);
 });
 
-test("another authority of the same name vouches for nobody", async () => {
+test("a certificate from another authority with the same name leaves its client anonymous", async () => {
   const { post } = await startStore();
   const others = await createAuthority();
   const identity = await others.issue({ subject: "CN=root" });
   expect(await post("/v3/auth/user/list", {}, identity)).toContain(nobody);
 });
 
-test("a client with such a certificate is answered what came of its request", async () => {
+test("a client with an untrusted certificate still gets the response to its request", async () => {
   const { service, arrived, letGo } = held();
   const { server } = await start(service);
   const identity = await (await createAuthority()).issue({ subject: "CN=root" });
@@ -147,7 +147,7 @@ test("a client with such a certificate is answered what came of its request", as
   expect(await answer).toMatch(/^HTTP\/1.1 200 /);
 });
 
-test("one that ends makes nobody of its client, whose connection is open still", async () => {
+test("a certificate that expires makes its client anonymous, even on an open connection", async () => {
   const { post } = await startStore();
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   onTestFinished(() => agent.destroy());

@@ -15,7 +15,7 @@ function contenders() {
   return { ask, listen, lease, lock, keys };
 }
 
-test("a lock goes from one to the next in the order in which they came", async () => {
+test("a lock is granted in the order of the requests", async () => {
   const { ask, lease, lock, keys } = contenders();
   const order: string[] = [];
   for (const owner of ["10", "9", "8"]) await lease(owner);
@@ -35,14 +35,14 @@ test("a lock goes from one to the next in the order in which they came", async (
   expect(order).toEqual(["9", "8"]);
 });
 
-test("a lease that asks twice has the lock once", async () => {
+test("a lease that requests a lock twice holds it once", async () => {
   const { lease, lock, keys } = contenders();
   await lease("7");
   expect(await lock("7")).toEqual(await lock("7"));
   expect(await keys()).toEqual(["work/7"]);
 });
 
-test("whoever goes away while it waits leaves no key behind", async () => {
+test("a client that disconnects while waiting for a lock leaves no key behind", async () => {
   const { lease, lock, keys } = contenders();
   for (const owner of ["7", "8"]) await lease(owner);
   await lock("7");
@@ -54,7 +54,7 @@ test("whoever goes away while it waits leaves no key behind", async () => {
   await expect.poll(keys, patience).toEqual(["work/7"]);
 });
 
-test("whose lease ends while it waits does not get the lock", async () => {
+test("a client whose lease ends while it waits does not get the lock", async () => {
   const { ask, lease, lock, keys } = contenders();
   for (const owner of ["7", "8"]) await lease(owner);
   await lock("7");
@@ -66,7 +66,7 @@ test("whose lease ends while it waits does not get the lock", async () => {
   ]);
 });
 
-test("an election is observed: who leads, what it proclaims, and who follows", async () => {
+test("Observe reports the leader, its proclaimed values and the next leader", async () => {
   const { ask, listen, lease, keys } = contenders();
   const name = base64("head");
   const campaign = (owner: string, value: string) =>

@@ -59,7 +59,7 @@ async function startStore(attempts: readonly Attempt[], overrides: Partial<Store
     });
 }
 
-test("an operation with two requests is refused, and told what to do", async () => {
+test("an operation with two requests is refused with advice", async () => {
   const { server } = await start({ store: loneStore() });
   const success = [{ request_range: { key: "YQ==" }, request_put: { key: "YQ==" } }];
   const url = `http://${host}:${server.port}/v3/kv/txn`;
@@ -68,7 +68,7 @@ test("an operation with two requests is refused, and told what to do", async () 
   expect(await answer.text()).toContain("give each an operation of its own");
 });
 
-test("bodies that never end share the bound on requests that are arriving", async () => {
+test("incomplete bodies count towards the limit on incomplete requests", async () => {
   const { open } = await start({ store: loneStore() });
   const head = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 2500000\r\n\r\n";
   const body = Buffer.alloc(2_400_000);
@@ -78,7 +78,7 @@ test("bodies that never end share the bound on requests that are arriving", asyn
   expect(String(await Promise.any(answers))).toMatch(/^HTTP\/1.1 429/);
 });
 
-test("after a request that was too large, its connection takes the next one", async () => {
+test("a connection accepts the next request after one that was too large", async () => {
   const { server } = await start({ store: loneStore() });
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   onTestFinished(() => agent.destroy());
@@ -104,7 +104,7 @@ test.each([
     0x400000,
   ],
 ])(
-  "a body %s is refused, and its connection takes the next one",
+  "a body %s is refused, and its connection accepts the next request",
   async (_, length, head, bytes) => {
     const { open } = await start({ store: loneStore() });
     const socket = await open();
@@ -126,7 +126,7 @@ test.each([
   },
 );
 
-test("a long answer is made and written a piece a turn, and has its length", async () => {
+test("a long response is encoded and written one piece per turn, and has a Content-Length", async () => {
   const { server } = await start({ store: loneStore() });
   const ask = (path: string, body: object) =>
     fetch(`http://${host}:${server.port}/v3/${path}`, {
@@ -173,7 +173,7 @@ test("a lease is renewed although the leader was lost meanwhile", async () => {
   expect(await response.json()).toMatchObject({ result: { ID: "7", TTL: "20" } });
 });
 
-test("a lease is renewed with a token that has ended, and nothing is written", async () => {
+test("an expired token may renew a lease, but may not write", async () => {
   const { read } = createReplicated({ ...storeOptions, rootPassword: "scrypt:00:00" });
   const ask = await startStore([renewed], { read: async (_consistency, look) => read(look) });
   const headers = { authorization: "ended" };
@@ -181,14 +181,14 @@ test("a lease is renewed with a token that has ended, and nothing is written", a
   expect((await ask("lease/keepalive", { ID: "7" }, headers)).status).toBe(200);
 });
 
-test("a write whose answer was lost is not made again", async () => {
+test("a write whose response was lost is not retried", async () => {
   const ask = await startStore([failing({ code: "leader.lost" }), renewed]);
   const response = await ask("kv/put", { key: "YQ==" });
   expect(response.status).toBe(503);
   expect(await response.json()).toMatchObject({ error: "etcdserver: request timed out", code: 14 });
 });
 
-test("a stream that fails before its first answer says so by its status too", async () => {
+test("a stream that fails before its first response has an error status", async () => {
   const ask = await startStore([], await withLease());
   const response = await ask("lease/keepalive", { ID: "7" });
   expect(response.status).toBe(429);
@@ -222,7 +222,7 @@ test("a stream that fails later ends with the error", async () => {
 });
 
 test.each(["kv/range", "watch", "cluster/member/list"])(
-  "a node that cannot serve yet is as one that does not listen: %s",
+  "a node that cannot serve yet drops the connection: %s",
   async (path) => {
     const away = failing({ code: "node.unavailable", reason: "the node is starting" });
     const ask = await startStore([], { read: away });
@@ -231,7 +231,7 @@ test.each(["kv/range", "watch", "cluster/member/list"])(
   },
 );
 
-test("transactions are nested as deep as etcd takes them, and what is deeper is told so", async () => {
+test("transactions may be nested as deeply as in etcd, and deeper ones are refused", async () => {
   const { server } = await start({ store: loneStore() });
   const ask = async (path: string, body: string) => {
     const url = `http://${host}:${server.port}/v3/${path}`;
@@ -253,7 +253,7 @@ test("transactions are nested as deep as etcd takes them, and what is deeper is 
 });
 
 test.each(["add", "remove", "update", "promote"])(
-  "who wants to %s a member is told who decides that",
+  "a request to %s a member is refused, because the contract decides membership",
   async (change) => {
     const response = await (await startStore([]))(`cluster/member/${change}`, { ID: "7" });
     expect(response.status).toBe(501);
@@ -264,14 +264,14 @@ test.each(["add", "remove", "update", "promote"])(
   },
 );
 
-test("a long request of who may send none is not read", async () => {
+test("a long request from an unauthenticated client is refused before it is parsed", async () => {
   const { server } = await start({ store: loneStore({ rootPassword: "its hash" }) });
   const url = `http://${host}:${server.port}/v3/kv/put`;
   const response = await fetch(url, { method: "POST", body: "[".repeat(100_000) });
   expect(await response.text()).toContain("user name is empty");
 });
 
-test("a call whose time is over ends with 504, as etcd's gateway has it", async () => {
+test("a call that exceeds its deadline gets 504, as in etcd's gateway", async () => {
   const read = () => Promise.reject(new EtcdError("deadline"));
   const response = await (await startStore([], { read }))("kv/range", { key: "YQ==" });
   expect([response.status, await response.json()]).toMatchObject([504, { code: 4 }]);

@@ -46,7 +46,7 @@ async function call(session: ClientHttp2Session, path: string, message: Buffer) 
 const put = (key: string, value: string) =>
   messageOf(schema.putRequest, { key: toBytes(key), value: toBytes(value) });
 
-test("an answer of more than 20 MiB comes whole, by gRPC and as JSON", async () => {
+test("a response of more than 20 MiB arrives whole, by gRPC and as JSON", async () => {
   const { session, url } = await open();
   const keys = Array.from({ length: 22 }, (_, at) => `k${String(at).padStart(2, "0")}`);
   const valueFor = (key: string) => key.padEnd(1_048_576, key);
@@ -150,7 +150,7 @@ test("a connection with 1,100 watches serves a read, and lasts when they are can
   expect((await read()).status).toBe("0");
 });
 
-test("a lease's end does not overtake the keep-alive that was sent before it", async () => {
+test("a lease's revocation does not overtake an earlier keep-alive", async () => {
   const { session } = await open();
   const grant = messageOf(schema.leaseGrantRequest, { ID: 7n, TTL: 60 });
   await call(session, "etcdserverpb.Lease/LeaseGrant", grant);
@@ -162,7 +162,7 @@ test("a lease's end does not overtake the keep-alive that was sent before it", a
   expect(decode(schema.leaseKeepAliveResponse, renewed)).toMatchObject({ ID: 7n, TTL: 60 });
 });
 
-test("keep-alives that are sent together are answered in their order", async () => {
+test("keep-alives that are sent together get their responses in order", async () => {
   const { session } = await open();
   const grant = messageOf(schema.leaseGrantRequest, { ID: 7n, TTL: 60 });
   await call(session, "etcdserverpb.Lease/LeaseGrant", grant);
@@ -179,7 +179,7 @@ test("keep-alives that are sent together are answered in their order", async () 
   expect(answers).toMatchObject(ids.map((ID) => ({ ID, TTL: ID === 7n ? 60 : 0 })));
 });
 
-test("probes and load balancers learn whether the node serves", async () => {
+test("probes and gRPC health checks report whether the node is serving", async () => {
   const health = { ok: true, reason: "no leader" };
   const { session, url, port } = await open({ health: () => ({ ...health }) });
   const check = (service: string) =>

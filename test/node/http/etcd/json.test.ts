@@ -20,11 +20,14 @@ const messages: readonly [string, Message<unknown>, unknown][] = [
   ["a transaction", schema.txnResponse, create(schema.txnResponse, { header, responses })],
 ];
 
-test.each(messages)("in pieces, the JSON of %s is the same text", (_name, of, value) => {
-  expect([...jsonPieces(of, value)].join("")).toBe(JSON.stringify(toJson(of, value)));
-});
+test.each(messages)(
+  "the JSON of %s is the same when it is encoded in pieces",
+  (_name, of, value) => {
+    expect([...jsonPieces(of, value)].join("")).toBe(JSON.stringify(toJson(of, value)));
+  },
+);
 
-test("no piece has more than one of an answer's keys", () => {
+test("no piece has more than one key of a response", () => {
   const pieces = [...jsonPieces(schema.rangeResponse, range)];
   expect(pieces.filter((piece) => piece.includes('"key"'))).toHaveLength(kvs.length);
 });

@@ -6,7 +6,7 @@ import { message, text } from "../../../../node/src/stateMachine/etcd/message.ts
 import { patienceMs } from "../../../support/patience.ts";
 
 test(
-  "a long answer does not wait for a client that left between two of its pieces",
+  "a long response does not wait for a client that disconnected between two pieces",
   async () => {
     const response = new ServerResponse(new IncomingMessage(new Socket()));
     const write = vi.spyOn(response, "write").mockImplementation(() => {

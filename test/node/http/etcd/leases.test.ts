@@ -16,7 +16,7 @@ async function listed(store: ReturnType<typeof loneStore>): Promise<unknown> {
   return leases;
 }
 
-test("the leader lists the lease first that ends first; others the shortest, and then the oldest", async () => {
+test("the leader lists leases by expiry, and other members by TTL and then by age", async () => {
   const ends = new Map([
     [1n, 30],
     [2n, 10],
@@ -30,7 +30,7 @@ test("the leader lists the lease first that ends first; others the shortest, and
   expect(await listed(loneStore())).toEqual([{ ID: "1" }, { ID: "3" }, { ID: "2" }]);
 });
 
-test("a stranger learns a lease's time but not its keys, and makes no entry for a missing one", async () => {
+test("an anonymous client sees a lease's TTL but not its keys, and a missing lease makes no log entry", async () => {
   const store = loneStore({ rootPassword: "" });
   const commands: string[] = [];
   const { ask } = client({

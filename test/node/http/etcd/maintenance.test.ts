@@ -33,7 +33,7 @@ test("equal keys have equal hashes at every member, at old revisions as well", a
   await expect(hashOf(one, count + 2)).rejects.toThrow("future revision");
 });
 
-test("the hash of a revision is the same answer before and after compacting to it", async () => {
+test("the hash of a revision is the same before and after compacting to it", async () => {
   const own = client();
   for (let at = 0; at < 6; at += 1) await put(own, `k${at % 2}`, String(at));
   for (const revision of [3, 5]) {
@@ -76,7 +76,7 @@ test("an alarm that was raised by hand stops puts and new leases until all are d
   await expect(alarm("ACTIVATE", "7", "CORRUPT")).rejects.toThrow("expected NOSPACE");
 });
 
-test("a downgrade is validated as by etcd, and never begins", async () => {
+test("a downgrade is validated as in etcd, and never starts", async () => {
   const { ask } = client();
   const downgrade = (action: string, version: string) =>
     ask("etcdserverpb.Maintenance/Downgrade", { action, version });
@@ -112,7 +112,7 @@ test("a snapshot holds the store, and ends with its hash as etcdctl expects it",
   expect(stores.find((store) => store !== null)?.data.newest.size).toBe(200);
 });
 
-test("the status tells what the store takes", async () => {
+test("Status reports the store's size", async () => {
   const own = client();
   await put(own, "k", "x".repeat(5_000));
   const { dbSize, dbSizeInUse } = await own.ask("etcdserverpb.Maintenance/Status", {});
@@ -123,7 +123,7 @@ test("the status tells what the store takes", async () => {
 
 const [first, second, third] = ["11", "22", "33"].map((each) => memberId(`0x${each.repeat(20)}`));
 
-test("leadership moves to a member that is fit, when its leader is asked", async () => {
+test("MoveLeader at the leader transfers leadership to an eligible member", async () => {
   let leader = first;
   const members = () =>
     [
@@ -151,7 +151,7 @@ test("leadership moves to a member that is fit, when its leader is asked", async
   expect(following.asked).toEqual([]);
 });
 
-test("with permissions on, a stranger gets no copy of the store, no hash, no lock, and moves nobody", async () => {
+test("with auth enabled, an anonymous client may not take a snapshot, hash, lock or move the leader", async () => {
   const own = client();
   await own.ask("etcdserverpb.Auth/UserAdd", { name: "root", password: "secret" });
   await own.ask("etcdserverpb.Auth/RoleAdd", { name: "root" });

@@ -31,14 +31,14 @@ function door(bytesMax: number) {
   };
 }
 
-test("a message is read however it is cut", () => {
+test("a message is read however it is split", () => {
   const { say, heard } = door(64 * kibibyte)("a");
   const twice = Buffer.concat([message, message]);
   for (let at = 0; at < twice.length; at += 997) say(twice.subarray(at, at + 997));
   expect(heard).toEqual(["whole", "whole"]);
 });
 
-test("those who never end their messages keep nobody else from writing, then or later", () => {
+test("clients that never complete their messages do not block other writers", () => {
   const come = door(64 * kibibyte);
   const greedy = Array.from({ length: 1_000 }, () => come("greedy"));
   const modest = come("modest");

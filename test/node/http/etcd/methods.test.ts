@@ -16,7 +16,7 @@ async function withKeys(count: number) {
   return own;
 }
 
-test("a transaction that writes looks at a million keys at most, and is told how to go on", async () => {
+test("a writing transaction scans at most a million keys, and its error says what to do", async () => {
   const { ask } = await withKeys(10_000);
   const ranges = Array.from({ length: 127 }, () => countOf);
   const put = { request_put: { key: base64("other"), value: base64("1") } };
@@ -32,7 +32,7 @@ test("a transaction that writes looks at a million keys at most, and is told how
   expect(responses).toHaveLength(127);
 });
 
-test("a transaction that writes sorts fifty thousand keys at most, and any number where few are shown", async () => {
+test("a writing transaction sorts at most fifty thousand keys, unless its limit is small", async () => {
   const { ask } = await withKeys(10_000);
   const put = { request_put: { key: base64("other"), value: base64("1") } };
   const sorted = (limit: number) => {
@@ -45,7 +45,7 @@ test("a transaction that writes sorts fifty thousand keys at most, and any numbe
   expect(await transaction(1)).toMatchObject({ succeeded: true });
 });
 
-test("a transaction that only reads answers of one revision, whatever is written meanwhile", async () => {
+test("a read-only transaction sees one revision despite concurrent writes", async () => {
   const { ask } = await withKeys(10_000);
   const reading = ask("etcdserverpb.KV/Txn", {
     success: Array.from({ length: 100 }, () => countOf),
@@ -60,7 +60,7 @@ test("a transaction that only reads answers of one revision, whatever is written
   expect(new Set(responses.map(({ response_range }) => response_range.count)).size).toBe(1);
 });
 
-test("a transaction that only reads answers of one revision, whatever is compacted meanwhile", async () => {
+test("a read-only transaction sees one revision despite a concurrent compaction", async () => {
   const { ask } = await withKeys(10_000);
   const reading = ask("etcdserverpb.KV/Txn", {
     success: Array.from({ length: 128 }, () => countOf),

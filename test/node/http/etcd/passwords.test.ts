@@ -16,7 +16,7 @@ async function withUsers() {
   return { ...own, signIn };
 }
 
-test("two hundred who guess at root's password keep neither root nor others out", async () => {
+test("two hundred guesses at root's password lock out neither root nor other users", async () => {
   // Nobody has signed in here before, so each check takes long.
   const { signIn } = await withUsers();
   const guesses = Array.from({ length: 200 }, (_, at) =>
@@ -27,7 +27,7 @@ test("two hundred who guess at root's password keep neither root nor others out"
   expect(await Promise.race(guesses)).toContain("authentication failed");
 });
 
-test("a password that was right is wrong once it has changed", async () => {
+test("an old password is refused once it has been changed", async () => {
   const { ask, signIn } = await withUsers();
   await signIn("anna");
   await signIn("anna");
@@ -39,7 +39,7 @@ test("a password that was right is wrong once it has changed", async () => {
   expect(await signIn("anna", "another")).toHaveProperty("token");
 });
 
-test("a stranger has no passwords hashed, and nobody very long ones", async () => {
+test("anonymous clients cannot have passwords hashed, and very long passwords are refused", async () => {
   const { ask, signIn } = await withUsers();
   const added = ask("etcdserverpb.Auth/UserAdd", { name: "eve", password: "x".repeat(2_000) });
   await expect(added).rejects.toThrow("user name is empty");

@@ -23,7 +23,7 @@ function relaying() {
   return { call, relay: async (request: Uint8Array) => await put.relay?.(call, request) };
 }
 
-test("the answer has the revision of the leader and the rest of the header from this member", async () => {
+test("a put's response has the leader's revision, and the rest of the header from this member", async () => {
   const { call, relay } = relaying();
   await relay(encode(putRequest, create(putRequest, { key, value: toBytes("first") })));
   const again = create(putRequest, { key, value: toBytes("second"), prev_kv: true });
@@ -32,7 +32,7 @@ test("the answer has the revision of the leader and the rest of the header from 
   expect(answer.prev_kv).toMatchObject({ key, value: "first", mod_revision: 2 });
 });
 
-test("what the leader refuses or cannot read has etcd's code for it", async () => {
+test("a put that the leader refuses or cannot decode fails with etcd's code", async () => {
   const { relay } = relaying();
   const refused = (request: Uint8Array) => relay(request).catch(toFailure);
   const unreadable = Uint8Array.of(10, 100, 1);

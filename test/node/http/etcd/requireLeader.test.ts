@@ -46,7 +46,7 @@ async function startMember() {
   };
 }
 
-test("a gRPC watch that requires a leader ends when the leader is lost, and other watches go on", async () => {
+test("a gRPC watch that requires a leader ends when the leader is lost, and other watches continue", async () => {
   const { leader, grpc, post } = await startMember();
   const [required, other] = [grpc("Watch/Watch", watch), grpc("Watch/Watch", watch, "false")];
   await Promise.all([once(required.stream, "data"), once(other.stream, "data")]);

@@ -27,7 +27,7 @@ function client(progress: () => number | null = () => null) {
   return { taker, leave: () => over() };
 }
 
-test("an answer waits until those before it have left room", async () => {
+test("a response waits until earlier ones have freed enough of the budget", async () => {
   const room = createResponseBudget(limits);
   const [first, second, large, small] = [client(), client(), client(), client()];
   expect(room.enter(first.taker, 5, never)).toBeNull();
@@ -45,11 +45,11 @@ test("an answer waits until those before it have left room", async () => {
   expect(begun).toEqual(["large", "small"]);
 });
 
-test("one answer alone may be larger than all the room", () => {
+test("a single response may be larger than the whole budget", () => {
   expect(createResponseBudget(limits).enter(client().taker, 100, never)).toBeNull();
 });
 
-test("an answer that waits in vain, or behind too many, is refused with the reason", async () => {
+test("a response whose wait is aborted, or that has too many ahead of it, is refused with the reason", async () => {
   const room = createResponseBudget(limits);
   const first = client();
   void room.enter(first.taker, 10, never);
@@ -63,7 +63,7 @@ test("an answer that waits in vain, or behind too many, is refused with the reas
   await waits;
 });
 
-test("where others wait, who takes nothing for a while is cut, and who takes some is not", async () => {
+test("an idle reader is disconnected while others wait, and one that makes progress is not", async () => {
   const room = createResponseBudget({ ...limits, takeMs: 20 });
   let taken = 0;
   const reading = client(() => {
@@ -98,7 +98,7 @@ async function startFull() {
 /** Together these clients request more than there is room for. */
 const four = Array.from({ length: 4 }, (_, at) => at);
 
-test("many clients that read much at once as JSON all have their answers", async () => {
+test("many clients that read large ranges as JSON all get their responses", async () => {
   const { ask, counted } = await startFull();
   const lengths = await Promise.all(
     four.map(() => ask("range", { key: "YQ==", range_end: "eg==" })),
@@ -107,7 +107,7 @@ test("many clients that read much at once as JSON all have their answers", async
   expect(counted.filter((name) => name.startsWith("http_connections"))).toEqual([]);
 });
 
-test("many clients that read much at once over gRPC all have their answers", async () => {
+test("many clients that read large ranges over gRPC all get their responses", async () => {
   const { url } = await startFull();
   const read = async () => {
     const session = connect(url);

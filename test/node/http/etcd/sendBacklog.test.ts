@@ -21,7 +21,7 @@ async function startServer() {
   };
 }
 
-test("who has lagged for longest makes room, and who catches up is none of them", async () => {
+test("the client that has lagged longest is disconnected, and one that caught up is not", async () => {
   const open = await startServer();
   const untaken = createSendBacklog(25 * mebibyte);
   const piece = Buffer.alloc(10 * mebibyte);
@@ -37,14 +37,14 @@ test("who has lagged for longest makes room, and who catches up is none of them"
   expect(ended).toEqual([false, true, false, false]);
 });
 
-test("one client alone may be answered with all that there is", async () => {
+test("a single client may exceed the backlog's limit", async () => {
   const open = await startServer();
   const { response } = await open();
   expect(send(response, Buffer.alloc(20 * mebibyte), createSendBacklog(mebibyte))).toBe(false);
   expect(response.destroyed).toBe(false);
 });
 
-test("a change is told to many watchers of a large key over many turns, not in one", async () => {
+test("a change of a large key is sent to many watchers over many turns of the event loop", async () => {
   const { ask, listen } = client();
   const { signal } = new AbortController();
   const key = base64("k");

@@ -40,7 +40,7 @@ async function withAnna() {
   };
 }
 
-test("a token ends by the cluster time, and one from a clock that was ahead is refused", async () => {
+test("a token expires by the cluster time, and one from a clock that was ahead is refused", async () => {
   const { service, proven } = await withAnna();
   const token = await proven("anna");
   const whoIsAfter = (minutes: number) => {
@@ -52,7 +52,7 @@ test("a token ends by the cluster time, and one from a clock that was ahead is r
     await expect(whoIsAfter(minutes)).rejects.toThrow("invalid auth token");
 });
 
-test("whoever was root and saw the secret is nobody once root's password has changed", async () => {
+test("changing root's password replaces the token secret and invalidates all tokens", async () => {
   const { manage, store, proven, signIn, whoIs } = await withAnna();
   const secret = () => store.read("local", (_store, _at, lookup) => lookup(secretKey));
   const tokens = [await proven("root"), await signIn("anna", "of anna")];
@@ -64,7 +64,7 @@ test("whoever was root and saw the secret is nobody once root's password has cha
   expect(await secret()).not.toBe(known);
 });
 
-test("the password of one who is not root ends none but its own tokens", async () => {
+test("changing a non-root user's password invalidates only that user's tokens", async () => {
   const { manage, proven, signIn, whoIs } = await withAnna();
   const [root, anna] = [await proven("root"), await signIn("anna", "of anna")];
   await manage("UserChangePassword", { name: "anna", password: "another" });
@@ -72,7 +72,7 @@ test("the password of one who is not root ends none but its own tokens", async (
   await expect(whoIs(anna)).rejects.toThrow("invalid auth token");
 });
 
-test("no token of a user that was struck off is one of the next of its name", async () => {
+test("a deleted user's tokens are invalid for a new user of the same name", async () => {
   const { manage, addAnna, proven, signIn, whoIs } = await withAnna();
   const tokens = [await proven("anna"), await signIn("anna", "of anna")];
   await manage("UserDelete", { name: "anna" });
@@ -81,14 +81,14 @@ test("no token of a user that was struck off is one of the next of its name", as
   expect(await whoIs(await proven("anna"))).toBe("anna");
 });
 
-test("nobody is a workload by a password, whoever gave it one", async () => {
+test("a workload cannot sign in with a password, even if one was set", async () => {
   const { manage, signIn } = await withAnna();
   const name = `${"a1".repeat(20)}/${"c0".repeat(32)}`;
   await manage("UserAdd", { name, password: "of nobody" });
   await expect(signIn(name, "of nobody")).rejects.toThrow("authentication failed");
 });
 
-test("a copy of the store has the clients' keys, and nothing that makes one somebody", async () => {
+test("a snapshot has the clients' keys, and no credentials", async () => {
   const { ask, store, proven } = await withAnna();
   await ask("etcdserverpb.KV/Put", { key: base64("a"), value: base64("1") });
   await proven("root");
@@ -97,7 +97,7 @@ test("a copy of the store has the clients' keys, and nothing that makes one some
   expect(system).toEqual([]);
 });
 
-test("a watch ends with the token by which it began", async () => {
+test("a watch ends when its token is invalidated", async () => {
   const { ask, manage, store, signIn } = await withAnna();
   const token = await signIn("anna", "of anna");
   const watching = client({ store }, "anna", token);
@@ -118,7 +118,7 @@ test("a watch ends with the token by which it began", async () => {
   expect(told.length).toBe(1);
 });
 
-test("so does the stream of a table", async () => {
+test("a table stream ends when its token is invalidated", async () => {
   const { manage, store, signIn } = await withAnna();
   await manage("UserGrantRole", { user: "anna", role: "root" });
   const headers = {
@@ -132,7 +132,7 @@ test("so does the stream of a table", async () => {
   expect(await stream.read()).toMatchObject({ done: true });
 });
 
-test("a node that has lost its cluster goes by what it holds, where it is asked for that", async () => {
+test("an uncommitted read checks tokens locally at a node that has lost its cluster", async () => {
   const { manage, store, proven } = await withAnna();
   await manage("UserGrantRole", { user: "anna", role: "root" });
   const [anna, headers] = [await proven("anna"), new Headers()];

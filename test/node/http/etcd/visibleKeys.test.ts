@@ -36,7 +36,7 @@ test("a range of everything neither lists nor counts the cluster's keys", async 
   });
 });
 
-test("a range that names the cluster's keys has them", async () => {
+test("a range that names the cluster's keys returns them", async () => {
   const { keysIn } = await filled();
   expect(await keysIn({ key: base64("dstack-cluster/counter") })).toEqual(own.slice(0, 1));
   expect(await keysIn(rangeOf("dstack-cluster/", "dstack-cluster0"))).toEqual(own);
@@ -67,7 +67,7 @@ test("deleting everything deletes the clients' keys in one revision, and none of
 test.each([
   { range: all, keys: others },
   { range: rangeOf("dstack-cluster/", "dstack-cluster0"), keys: own },
-])("a watch is told of $keys", async ({ range, keys }) => {
+])("a watch receives $keys", async ({ range, keys }) => {
   const { listen } = await filled();
   const over = new AbortController();
   onTestFinished(() => over.abort());

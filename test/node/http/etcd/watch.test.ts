@@ -17,7 +17,7 @@ type Told = {
   readonly events?: readonly { readonly kv: { readonly key: string } }[];
 };
 
-test("a large revision comes in fragments to who asks for them, and else in one message", async () => {
+test("a large revision is sent in fragments if requested, and otherwise in one message", async () => {
   const { ask, listen } = client();
   const keys = ["a", "b", "c"].map(base64);
   for (const key of keys) {
@@ -79,7 +79,7 @@ test("the events of a large revision are collected in steps, and come together",
   expect(finish(steps)).toMatchObject({ events: { length: 2_000 }, upTo: 3 });
 });
 
-test("a revision that is compacted between two steps is not told in part", () => {
+test("a revision that is compacted between two steps is not sent in part", () => {
   const { store, steps } = deletedAtOnce();
   steps.next();
   store.compacted = 4;

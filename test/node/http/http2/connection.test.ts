@@ -12,13 +12,13 @@ import { type Connection, openConnection } from "../../../../node/src/http/http2
 import {
   codes,
   createFrameReader,
+  encodeFrame,
+  encodeFrameHead,
   type Frame,
   flags,
-  frameOf,
-  headOf,
   types,
 } from "../../../../node/src/http/http2/frames.ts";
-import { type Headers, headerOf, literal } from "../../../../node/src/http/http2/hpack.ts";
+import { findHeader, type Headers, literal } from "../../../../node/src/http/http2/hpack.ts";
 import { streamsMax } from "../../../../node/src/http/http2/receive.ts";
 import {
   finish,
@@ -92,7 +92,7 @@ test.each([
   ["as they are", {}],
   ["with padding", { paddingStrategy: constants.PADDING_STRATEGY_MAX }],
   ["through small windows", { settings: { initialWindowSize: 1_000 } }],
-])("calls are answered whole, many at once: %s", async (_how, options) => {
+])("many concurrent calls get whole responses: %s", async (_how, options) => {
   const { port } = await serve(echo);
   const session = open(port, options);
   const bodies = [0, 1, 16_384, 70_000, 300_000].map((length) =>
@@ -107,7 +107,7 @@ test.each([
 test("every character that a header may have is read", async () => {
   const seen: unknown[] = [];
   const { port } = await serve((stream, headers) => {
-    seen.push(headerOf(headers, "x"));
+    seen.push(findHeader(headers, "x"));
     echo(stream);
   });
   const session = open(port);
@@ -130,7 +130,7 @@ test.each([0, 1_024])(
   },
 );
 
-test("a call with too many headers ends alone, and clients are told the limit", async () => {
+test("a call with too many headers is reset alone, and the limit is in the server's settings", async () => {
   const { port } = await serve(echo);
   const session = open(port);
   const [settings] = await once(session, "remoteSettings");
@@ -139,7 +139,7 @@ test("a call with too many headers ends alone, and clients are told the limit", 
   const large = session.request({ ":method": "POST", ":path": "/echo", x: "x".repeat(20_000) });
   large.on("error", () => undefined);
   await new Promise((resolve) => large.on("close", resolve));
-  expect(large.rstCode).toBe(codes.calm);
+  expect(large.rstCode).toBe(codes.enhanceYourCalm);
   slow.end(head);
   const [headers] = await once(slow, "response");
   expect(headers[":status"]).toBe(200);
@@ -151,23 +151,23 @@ test("several calls together may send more than the window of one", async () => 
   const session = open(port);
   const body = Buffer.alloc(100_000, 7);
   const asked = [1, 2, 3, 4, 5].map(() => ask(session, body));
-  const taken = () => streams.reduce((sum, { credit }) => sum + credit.taken, 0);
+  const taken = () => streams.reduce((sum, { credit }) => sum + credit.received, 0);
   await expect.poll(taken).toBe(262_144);
   for (const stream of streams) echo(stream);
   for (const answer of await Promise.all(asked)) expect(answer.body.equals(body)).toBe(true);
 });
 
-test("what comes before anybody listens is kept, up to the window", async () => {
+test("data that arrives before there is a listener is buffered, up to the window", async () => {
   const streams: Stream[] = [];
   const { port } = await serve((stream) => void streams.push(stream));
   const body = Buffer.alloc(200_000, 7);
   const asked = ask(open(port), body);
-  await expect.poll(() => streams[0]?.credit.taken).toBe(65_535);
+  await expect.poll(() => streams[0]?.credit.received).toBe(65_535);
   for (const stream of streams) echo(stream);
   expect((await asked).body.equals(body)).toBe(true);
 });
 
-test("who leaves takes no further call, and ends with the last one", async () => {
+test("a graceful close accepts no further calls, and closes after the last one", async () => {
   const streams: Stream[] = [];
   const { port, connections } = await serve((stream) => void streams.push(stream));
   const session = open(port);
@@ -181,7 +181,7 @@ test("who leaves takes no further call, and ends with the last one", async () =>
   if (!session.destroyed) await once(session, "close");
 });
 
-test("a connection without calls ends after a while, and not during one", async () => {
+test("an idle connection closes after a timeout, but not during a call", async () => {
   holdTimeouts();
   const idleMs = 300;
   const { port } = await serve((stream) => {
@@ -194,16 +194,16 @@ test("a connection without calls ends after a while, and not during one", async 
   if (!session.destroyed) await once(session, "close");
 });
 
-test("who does not end what all begin with is not waited for", async () => {
+test("a client that does not complete the preface and settings in time is disconnected", async () => {
   const { port } = await serve(silent, patienceMs, 20);
   expect(farewellOf(await say(port, [preface.subarray(0, 10)]))).toBe(codes.none);
   expect(farewellOf(await say(port, [preface]))).toBe(codes.none);
 });
 
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-const settled = Buffer.concat([preface, headOf(types.settings, 0, 0, 0)]);
+const settled = Buffer.concat([preface, encodeFrameHead(types.settings, 0, 0, 0)]);
 const frame = (type: number, bits: number, stream: number, payload: Uint8Array = Buffer.alloc(0)) =>
-  Buffer.concat([headOf(type, bits, stream, payload.length), payload]);
+  Buffer.concat([encodeFrameHead(type, bits, stream, payload.length), payload]);
 const request = literal(":path", "/x");
 const begin = (id: number, bits = 0) => frame(types.headers, flags.endHeaders + bits, id, request);
 
@@ -234,10 +234,14 @@ const farewellOf = (frames: readonly Frame[]) =>
 test.each<[string, readonly Buffer[], number]>([
   ["no preface", [Buffer.from("PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n")], codes.protocol],
   ["a call before the settings", [preface, begin(1)], codes.protocol],
-  ["a frame that is too large", [settled, headOf(types.data, 0, 1, 16_385)], codes.frameSize],
+  [
+    "a frame that is too large",
+    [settled, encodeFrameHead(types.data, 0, 1, 16_385)],
+    codes.frameSize,
+  ],
   ["a call of an even number", [settled, begin(2)], codes.protocol],
   ["data of no call", [settled, frame(types.data, 0, 1, head)], codes.protocol],
-  ["a reset of no call", [settled, frameOf(types.reset, 1, 8)], codes.protocol],
+  ["a reset of no call", [settled, encodeFrame(types.reset, 1, 8)], codes.protocol],
   [
     "data after the end",
     [settled, begin(1, flags.endStream), frame(types.data, 0, 1, head)],
@@ -271,7 +275,7 @@ test.each<[string, readonly Buffer[], number]>([
       frame(types.headers, 0, 1),
       ...Array<Buffer>(400).fill(frame(types.continuation, 0, 1)),
     ],
-    codes.calm,
+    codes.enhanceYourCalm,
   ],
   [
     "more padding than frame",
@@ -283,10 +287,14 @@ test.each<[string, readonly Buffer[], number]>([
     [settled, begin(1), ...Array<Buffer>(5).fill(frame(types.data, 0, 1, Buffer.alloc(16_384)))],
     codes.flowControl,
   ],
-  ["a window that grows by nothing", [settled, frameOf(types.windowUpdate, 0, 0)], codes.protocol],
+  [
+    "a window that grows by nothing",
+    [settled, encodeFrame(types.windowUpdate, 0, 0)],
+    codes.protocol,
+  ],
   [
     "a window that is too large",
-    [settled, frameOf(types.windowUpdate, 0, 2 ** 31 - 1)],
+    [settled, encodeFrame(types.windowUpdate, 0, 2 ** 31 - 1)],
     codes.flowControl,
   ],
   ["a ping of another length", [settled, frame(types.ping, 0, 0, head)], codes.frameSize],
@@ -318,8 +326,8 @@ test.each<[string, readonly Buffer[], number]>([
     codes.protocol,
   ],
   ["a priority of another length", [settled, frame(types.priority, 0, 1)], codes.frameSize],
-  ["a farewell of a call", [settled, frameOf(types.goAway, 1, 0, 0)], codes.protocol],
-  ["a farewell that is cut off", [settled, frameOf(types.goAway, 0, 0)], codes.frameSize],
+  ["a farewell of a call", [settled, encodeFrame(types.goAway, 1, 0, 0)], codes.protocol],
+  ["a farewell that is cut off", [settled, encodeFrame(types.goAway, 0, 0)], codes.frameSize],
   ["a promise", [settled, frame(types.pushPromise, 4, 1, request)], codes.protocol],
   [
     "calls that are taken back, one after another",
@@ -327,17 +335,17 @@ test.each<[string, readonly Buffer[], number]>([
       settled,
       ...Array.from({ length: 1_200 }, (_, at) => [
         begin(2 * at + 1),
-        frameOf(types.reset, 2 * at + 1, 8),
+        encodeFrame(types.reset, 2 * at + 1, 8),
       ]).flat(),
     ],
-    codes.calm,
+    codes.enhanceYourCalm,
   ],
 ])("the connection ends: %s", async (_what, words, code) => {
   const { port } = await serve(silent);
   expect(farewellOf(await say(port, words))).toBe(code);
 });
 
-test("calls beyond the most at once are refused, and may be tried again", async () => {
+test("calls beyond the concurrency limit are refused, and may be retried", async () => {
   const begun: Stream[] = [];
   const { port } = await serve((stream) => void begun.push(stream));
   const words = Array.from({ length: streamsMax + 2 }, (_, at) => begin(2 * at + 1));
@@ -352,13 +360,13 @@ test("calls beyond the most at once are refused, and may be tried again", async 
   ]);
 });
 
-test("calls that were taken back give the connection their part of its window again", async () => {
+test("cancelled calls return their part of the connection's window", async () => {
   const { port } = await serve(echo);
   const kibibyte = Buffer.alloc(1_024);
   const words = Array.from({ length: 400 }, (_, at) => [
     begin(2 * at + 1),
     frame(types.data, 0, 2 * at + 1, kibibyte),
-    frameOf(types.reset, 2 * at + 1, 8),
+    encodeFrame(types.reset, 2 * at + 1, 8),
   ]).flat();
   const last = [begin(801), frame(types.data, flags.endStream, 801, kibibyte)];
   const isAnswer = ({ type, stream }: Frame) => type === types.data && stream === 801;
@@ -366,12 +374,12 @@ test("calls that were taken back give the connection their part of its window ag
   expect(frames.find(isAnswer)?.payload).toHaveLength(1_024);
 });
 
-test("what is unknown, or means nothing any more, is passed over", async () => {
+test("unknown and obsolete frames are ignored", async () => {
   const { port } = await serve(echo);
   const odd = [
     frame(99, 255, 7, head),
     frame(types.priority, 0, 3, Buffer.alloc(5)),
-    frameOf(types.goAway, 0, 0, 0),
+    encodeFrame(types.goAway, 0, 0, 0),
   ];
   const isLast = ({ flags: bits, type }: Frame) => type === types.headers && (bits & 1) === 1;
   const frames = await say(port, [settled, ...odd, begin(1, flags.endStream)], (all) =>
@@ -380,7 +388,7 @@ test("what is unknown, or means nothing any more, is passed over", async () => {
   expect(frames.some(isLast)).toBe(true);
 });
 
-test("who asks on and on and reads nothing is cut off", async () => {
+test("a client that keeps sending and never reads is disconnected", async () => {
   const { port, sockets } = await serve(silent);
   const socket = dial({ port, host: "127.0.0.1" });
   onTestFinished(() => void socket.destroy());

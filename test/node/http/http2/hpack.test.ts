@@ -5,7 +5,7 @@ import { decodeHeaders, literal, newTable } from "../../../../node/src/http/http
 
 const hex = (text: string) => Buffer.from(text.replaceAll(" ", ""), "hex");
 
-test("the requests of RFC 7541 §C.4 are read, each with what the ones before have taught", () => {
+test("the requests of RFC 7541 §C.4 are decoded with a shared dynamic table", () => {
   const table = newTable();
   expect(decodeHeaders(table, hex("8286 8441 8cf1 e3c2 e5f2 3a6b a0ab 90f4 ff"))).toEqual([
     [":method", "GET"],
@@ -26,7 +26,7 @@ test("the requests of RFC 7541 §C.4 are read, each with what the ones before ha
   expect(table.size).toBe(164);
 });
 
-test("the oldest entries make room, and one that is too large empties the table", () => {
+test("the oldest entries are evicted, and an oversized entry empties the table", () => {
   const table = newTable();
   const kept = (value: string) =>
     Buffer.concat([Buffer.from([0x40]), literal("k", value).subarray(1)]);
@@ -37,14 +37,14 @@ test("the oldest entries make room, and one that is too large empties the table"
   expect(table).toMatchObject({ entries: [], size: 0 });
 });
 
-test("headers that are too large still teach the table what they say", () => {
+test("oversized headers still update the dynamic table", () => {
   const table = newTable();
   const kept = Buffer.concat([Buffer.from([0x40]), literal("k", "v").subarray(1)]);
   expect(decodeHeaders(table, Buffer.concat([literal("a", "a".repeat(17_000)), kept]))).toBeNull();
   expect(decodeHeaders(table, hex("be"))).toEqual([["k", "v"]]);
 });
 
-test("a header is written as it is read, whatever its length", () => {
+test("a header of any length survives a round trip", () => {
   for (const length of [0, 1, 126, 127, 128, 254, 255, 256, 8_000]) {
     const header = ["grpc-message", "m".repeat(length)] as const;
     expect(decodeHeaders(newTable(), literal(...header))).toEqual([header]);
@@ -60,11 +60,11 @@ test.each([
   ["a table that changes amid headers", "82 20", "amid headers"],
   ["padding that is no end of a text", "0081 00", "not in the code"],
   ["the end of a text within it", "0084 ffff ffff", "not in the code"],
-])("refused: %s", (_what, block, why) => {
+])("a header block is refused: %s", (_what, block, why) => {
   expect(() => decodeHeaders(newTable(), hex(block))).toThrow(why);
 });
 
-test("a text in the code takes no more memory than it has characters", () => {
+test("a Huffman-decoded string takes no more memory than it has characters", () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   const used = () => {
@@ -83,7 +83,7 @@ test("a text in the code takes no more memory than it has characters", () => {
   expect((used() - before) / kept.length).toBeLessThan(2 * 16_000);
 });
 
-test("few bytes cannot stand for many headers", () => {
+test("a few bytes cannot expand into oversized headers", () => {
   const table = newTable();
   const large = literal("k", "v".repeat(4_000)).subarray(1);
   decodeHeaders(table, Buffer.concat([Buffer.from([0x40]), large]));

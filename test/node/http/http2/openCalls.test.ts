@@ -3,7 +3,7 @@ import { createOpenCalls } from "../../../../node/src/http/http2/openCalls.ts";
 import { close, newStream } from "../../../../node/src/http/http2/stream.ts";
 import { wireFrom } from "./wireFrom.ts";
 
-test("one call too many ends the oldest of the address that has most", () => {
+test("a call over the limit resets the oldest call of the address with the most", () => {
   const underWay = createOpenCalls(4);
   const begin = (address: string) => {
     const stream = newStream(1, wireFrom(address));

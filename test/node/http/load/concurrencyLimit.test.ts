@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
+  type CallOutcome,
   createConcurrencyLimit,
-  type Ending,
 } from "../../../../node/src/http/load/concurrencyLimit.ts";
 
 const limits = { callsMin: 4, callsFirst: 100, callsMax: 200, targetMs: 50, intervalMs: 10 };
@@ -10,28 +10,28 @@ function open() {
   const clock = { nowMs: 0 };
   const window = createConcurrencyLimit(limits, () => clock.nowMs);
   /** One call that is an interval of its own. */
-  const call = (waitMs: number, ending: Ending = "answered") => {
+  const call = (waitMs: number, ending: CallOutcome = "answered") => {
     const sinceMs = clock.nowMs;
-    window.begin();
+    window.start();
     clock.nowMs += Math.max(waitMs, limits.intervalMs);
     window.end(clock.nowMs - waitMs, ending);
     return sinceMs;
   };
   const fill = () => {
-    while (window.hasRoom()) window.begin();
+    while (window.hasCapacity()) window.start();
   };
   return { clock, window, call, fill };
 }
 
-test("no more calls than allowed are under way at once", () => {
+test("no more calls than the limit are in flight at once", () => {
   const { window, fill } = open();
   fill();
-  expect(window.underWay()).toBe(limits.callsFirst);
+  expect(window.inFlight()).toBe(limits.callsFirst);
   window.end(0, "answered");
-  expect(window.hasRoom()).toBe(true);
+  expect(window.hasCapacity()).toBe(true);
 });
 
-test("a queue that stands narrows the window, down to its least", () => {
+test("a standing queue lowers the limit, down to its minimum", () => {
   const { window, call } = open();
   call(60);
   expect(window.allowed()).toBe(80);
@@ -39,9 +39,9 @@ test("a queue that stands narrows the window, down to its least", () => {
   expect(window.allowed()).toBe(limits.callsMin);
 });
 
-test("one short wait in an interval shows that no queue stands", () => {
+test("one short wait in an interval shows that there is no standing queue", () => {
   const { clock, window } = open();
-  for (const _ of [1, 2]) window.begin();
+  for (const _ of [1, 2]) window.start();
   clock.nowMs = 5;
   window.end(4, "answered");
   clock.nowMs = 200;
@@ -49,24 +49,24 @@ test("one short wait in an interval shows that no queue stands", () => {
   expect(window.allowed()).toBe(limits.callsFirst);
 });
 
-test("waiting for a leader that was lost narrows nothing, and hides no queue", () => {
+test("waiting for a lost leader does not lower the limit, and does not hide a queue", () => {
   const { clock, window, call } = open();
   call(60, "leaderless");
   expect(window.allowed()).toBe(limits.callsFirst);
-  for (const _ of [1, 2]) window.begin();
+  for (const _ of [1, 2]) window.start();
   window.end(clock.nowMs, "leaderless");
   clock.nowMs += 60;
   window.end(clock.nowMs - 60, "answered");
   expect(window.allowed()).toBe(80);
 });
 
-test("being turned away by the leader narrows it too, however fast that was", () => {
+test("an overloaded leader lowers the limit, however fast it refuses", () => {
   const { window, call } = open();
   call(1, "turned-away");
   expect(window.allowed()).toBe(80);
 });
 
-test("it widens again while calls are refused that would not have had to wait, and only then", () => {
+test("the limit rises again only while calls are refused without a standing queue", () => {
   const { window, call, fill } = open();
   call(60);
   const narrowed = window.allowed();
@@ -85,11 +85,11 @@ test("it widens again while calls are refused that would not have had to wait, a
   expect(window.allowed()).toBe(limits.callsMax);
 });
 
-test("an interval in which nothing was answered says nothing", () => {
+test("an interval without completed calls leaves the limit unchanged", () => {
   const { clock, window } = open();
   clock.nowMs = 1_000;
   expect(window.allowed()).toBe(limits.callsFirst);
-  window.begin();
+  window.start();
   window.end(999, "answered");
   expect(window.allowed()).toBe(limits.callsFirst);
 });

@@ -11,29 +11,29 @@ function open(askMs: number, addresses: readonly string[], connectionsMax = 10_0
       remoteAddress: { value: remoteAddress },
       remotePort: { value: remotePort },
     });
-    places.take(socket);
+    places.add(socket);
     return socket;
   });
   const cut = () => sockets.flatMap(({ destroyed }, at) => (destroyed ? [at] : []));
   return { places, sockets, counted, cut };
 }
 
-test("who holds the most connections makes room, the oldest first, but for those in use", () => {
+test("the address with the most connections loses its oldest idle ones first", () => {
   const many = Array<string>(100).fill("10.0.0.1");
   const { places, sockets, counted, cut } = open(0, ["10.0.0.2", ...many, "10.0.0.3"]);
-  for (const socket of sockets.slice(1, 11)) places.speaks(socket, () => true);
+  for (const socket of sockets.slice(1, 11)) places.setBusyCheck(socket, () => true);
   places.makeRoom();
   expect(cut()).toEqual(Array.from({ length: 64 }, (_, at) => 11 + at));
   expect(counted).toHaveLength(64);
 });
 
-test("who has just come is about to ask", () => {
+test("a new connection is not closed before it has had time to send a request", () => {
   const { places, cut } = open(60_000, ["10.0.0.1", "10.0.0.1"]);
   places.makeRoom();
   expect(cut()).toEqual([]);
 });
 
-test("places are free before anybody is refused for want of one", () => {
+test("idle connections are closed before the limit is reached", () => {
   const addresses = Array<string>(70).fill("10.0.0.1");
   expect(open(0, addresses, 80).cut()).toEqual([]);
   expect(open(0, [...addresses, "10.0.0.2"], 80).cut()).toHaveLength(64);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createFairQueue, networkOf } from "../../../../node/src/http/load/fairQueue.ts";
+import { createFairQueue, toClientNetwork } from "../../../../node/src/http/load/fairQueue.ts";
 
 const { signal } = new AbortController();
 
@@ -14,7 +14,7 @@ function crowd(waitingMax = 10_000) {
   return { done, ask };
 }
 
-test("whoever floods keeps nobody else waiting, neither elsewhere nor behind the same gateway", async () => {
+test("a flood does not delay other requests, even from behind the same gateway", async () => {
   const { done, ask } = crowd();
   const flood = Array.from({ length: 500 }, () => ask("gateway", "root"));
   await Promise.all([ask("gateway", "anna"), ask("home", "root")]);
@@ -23,7 +23,7 @@ test("whoever floods keeps nobody else waiting, neither elsewhere nor behind the
   expect(done.length).toBe(502);
 });
 
-test("once too many wait, those who have most are turned away", async () => {
+test("a full queue refuses the requests of the client that has the most", async () => {
   const { done, ask } = crowd(20);
   const flood = Array.from({ length: 500 }, () => ask("gateway", "root").catch(String));
   const others = ["anna", "bert", "cleo"].map((name) => ask("gateway", name));
@@ -33,7 +33,7 @@ test("once too many wait, those who have most are turned away", async () => {
   expect(done.length).toBe(504 - refused.length);
 });
 
-test("the last to come waits for none of its name but who has begun", async () => {
+test("the newest request for a name waits only for the one that is running", async () => {
   const turns = createFairQueue(10_000);
   let before = 0;
   const work = async () => {
@@ -45,7 +45,7 @@ test("the last to come waits for none of its name but who has begun", async () =
   await Promise.all(flood);
 });
 
-test("what nobody waits for any more is left undone", async () => {
+test("an aborted request is not run", async () => {
   const { done, ask } = crowd();
   const leaving = new AbortController();
   const first = ask("home", "root");
@@ -55,8 +55,8 @@ test("what nobody waits for any more is left undone", async () => {
   expect(done).toEqual(["root@home"]);
 });
 
-test("an address of IPv6 counts with its neighbours, who may all be one", () => {
-  expect(networkOf("2001:db8:1:2:3:4:5:6")).toBe(networkOf("2001:db8:1:2::7"));
-  expect(networkOf("2001:db8:1:2::7")).not.toBe(networkOf("2001:db8:1:3::7"));
-  expect(networkOf("::ffff:10.0.0.1")).not.toBe(networkOf("::ffff:10.0.0.2"));
+test("IPv6 addresses in one /64 count as one network", () => {
+  expect(toClientNetwork("2001:db8:1:2:3:4:5:6")).toBe(toClientNetwork("2001:db8:1:2::7"));
+  expect(toClientNetwork("2001:db8:1:2::7")).not.toBe(toClientNetwork("2001:db8:1:3::7"));
+  expect(toClientNetwork("::ffff:10.0.0.1")).not.toBe(toClientNetwork("::ffff:10.0.0.2"));
 });

@@ -21,7 +21,7 @@ async function allowedAfter(fault: CallFault): Promise<number> {
 }
 
 test.each<[CallFault]>([[{ code: "leader.lost" }], [{ code: "leader.unknown" }]])(
-  "a call that fails for want of a leader narrows nothing: $code",
+  "a call that fails because there is no leader does not lower the limit: $code",
   async (fault) => {
     expect(await allowedAfter(fault)).toBe(limits.callsFirst);
   },
@@ -30,14 +30,14 @@ test.each<[CallFault]>([[{ code: "leader.lost" }], [{ code: "leader.unknown" }]]
 test.each<[CallFault]>([
   [{ code: "commit.timeout", waitedMs: 5_000 }],
   [{ code: "overloaded", retryAfterMs: 1_000 }],
-])("a call that waited in vain, or was turned away, narrows the window: $code", async (fault) => {
+])("a call that timed out or met an overloaded leader lowers the limit: $code", async (fault) => {
   expect(await allowedAfter(fault)).toBe(8);
 });
 
 test.each([
   [true, limits.callsFirst],
   [false, 8],
-])("a slow success narrows the window unless there was an election: %s", async (was, allowed) => {
+])("a slow success lowers the limit unless there was an election: %s", async (was, allowed) => {
   const slow: Partial<NodeApi> = {
     command: async () => ({ index: 1, term: term(1), result: "" }),
     wasLeaderlessSince: () => was,
@@ -47,11 +47,11 @@ test.each([
   expect(writes.allowed()).toBe(allowed);
 });
 
-test("who asks for quotes without end takes neither reads' room nor the host's time", async () => {
+test("quote requests have a limit of their own, apart from reads", async () => {
   expect(await begunOf("attestation", (service) => service.attestation("00"))).toBe(4);
 });
 
-test("who asks for proofs without end takes no reads' room either", async () => {
+test("proof requests have a limit of their own, apart from reads", async () => {
   expect(await begunOf("proof", (service) => service.proof(toBytes("a")))).toBe(32);
 });
 
@@ -74,7 +74,7 @@ async function begunOf(
   return begun;
 }
 
-test("writes in progress are limited by their bytes, and reads go on meanwhile", async () => {
+test("writes in flight are limited by their bytes, and reads continue meanwhile", async () => {
   const { promise, resolve } = Promise.withResolvers<CommandResult>();
   const stalled: Partial<NodeApi> = {
     command: () => promise,

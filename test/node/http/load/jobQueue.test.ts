@@ -3,7 +3,7 @@ import { createApp } from "../../../../node/src/http/app.ts";
 import { createJobQueue } from "../../../../node/src/http/load/jobQueue.ts";
 import { fixture } from "../fixture.ts";
 
-test("nothing is done at once, and all of it in the order it came", async () => {
+test("jobs run later, in the order of arrival", async () => {
   const inTurn = createJobQueue(8);
   const done: number[] = [];
   const all = [1, 2, 3, 4].map((piece) => inTurn(() => done.push(piece)));
@@ -12,7 +12,7 @@ test("nothing is done at once, and all of it in the order it came", async () => 
   expect(done).toEqual([1, 2, 3, 4]);
 });
 
-test("a piece that fails is its own caller's loss", async () => {
+test("a failing job rejects only for its own caller", async () => {
   const inTurn = createJobQueue(8);
   const failing = inTurn(() => {
     throw new Error("a bug");
@@ -22,7 +22,7 @@ test("a piece that fails is its own caller's loss", async () => {
   expect(await fine).toBe("fine");
 });
 
-test("pages of the log beyond those that wait already are refused, and refused quickly", async () => {
+test("requests for log pages are refused at once when the queue is full", async () => {
   const parts = fixture();
   const app = createApp(parts);
   const answers = await Promise.all(Array.from({ length: 40 }, () => app.request("/log")));

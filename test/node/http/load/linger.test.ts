@@ -31,7 +31,7 @@ test.each([
   ["/increment?forward=true", /^413 .*expected at most 1572864 bytes/],
   ["/login", /^413 .*expected at most 65536 bytes/],
   ["/v3/kv/put", /^413 .*etcdserver: request is too large.*expected at most 2796202 bytes/],
-])("fetch always has its refusal when 20 MiB are too much for %s", async (path, refusal) => {
+])("fetch always receives the refusal when 20 MiB are too much for %s", async (path, refusal) => {
   const { server } = await start({ store: loneStore() }, { limits: patient });
   const workerData = { url: `http://${host}:${server.port}${path}`, rounds: 5 };
   const worker = new Worker(sender, { eval: true, workerData });
@@ -40,7 +40,7 @@ test.each([
   expect(answers).toEqual(Array(5).fill(expect.stringMatching(refusal)));
 });
 
-test("a client that reads only once it has sent all has its refusal", async () => {
+test("a client that reads only after sending everything receives the refusal", async () => {
   const { open } = await start({}, { limits: patient });
   const socket = await open();
   const body = Buffer.alloc(20 * 1_024 * 1_024, " ");
@@ -52,7 +52,7 @@ test("a client that reads only once it has sent all has its refusal", async () =
   expect(await answer).toMatch(/^HTTP\/1\.1 413 /);
 });
 
-test("what is sent after a refusal is dropped, and is no request", async () => {
+test("bytes sent after a refusal are dropped, not parsed as a request", async () => {
   const { open, asked } = await start({}, { limits: patient });
   const socket = await open();
   socket.write(increment("/increment", [json, "content-length: 2000000"]));
@@ -65,7 +65,7 @@ test("what is sent after a refusal is dropped, and is no request", async () => {
 test.each([
   ["sends too much", { lingerBytesMax: 1_000_000 }],
   ["takes too long", { lingerMs: 10 }],
-])("a client that %s after its refusal is cut", async (_how, limits) => {
+])("a client that %s after its refusal is disconnected", async (_how, limits) => {
   const { server } = await start({}, { limits: { ...patient, ...limits } });
   // This client stays connected when the server closes. Only a reset ends it.
   const socket = connect({ port: server.port, host, allowHalfOpen: true });

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { connectionsWithin, readLimits } from "../../../../node/src/http/load/openFiles.ts";
+import { limitConnections, readLimits } from "../../../../node/src/http/load/openFiles.ts";
 
 const limitsWith = (soft: string) =>
   `Limit                     Soft Limit           Hard Limit           Units
@@ -14,12 +14,12 @@ test.each([
   { soft: "4096", allowed: 3_584 },
   { soft: "100", allowed: 1 },
   { soft: "unlimited", allowed: 12_000 },
-])("of $soft open files, $allowed may be connections", ({ soft, allowed }) => {
-  expect(connectionsWithin(12_000, limitsWith(soft))).toBe(allowed);
+])("a limit of $soft open files allows $allowed connections", ({ soft, allowed }) => {
+  expect(limitConnections(12_000, limitsWith(soft))).toBe(allowed);
 });
 
-test("where the system tells no limit, there is none", () => {
-  expect(connectionsWithin(12_000, null)).toBe(12_000);
+test("the configured maximum applies if the system reports no limit", () => {
+  expect(limitConnections(12_000, null)).toBe(12_000);
 });
 
 test.runIf(process.platform === "linux")("the process's own limit is read", () => {

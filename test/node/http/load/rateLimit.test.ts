@@ -8,9 +8,12 @@ const still = { nowMs: () => 0, pause: () => Promise.reject(new Error("nobody is
 const asks = (remoteAddress: string, url = "/status", headers = {}) =>
   ({ url, headers, socket: { remoteAddress } }) as unknown as IncomingMessage;
 
-test("each address has its own count, which begins anew every second", () => {
+test("each address has its own count, which resets every second", () => {
   let nowMs = 5_000;
-  const { refusalOf } = createRateLimit(2, fixture().service, { ...still, nowMs: () => nowMs });
+  const { check: refusalOf } = createRateLimit(2, fixture().service, {
+    ...still,
+    nowMs: () => nowMs,
+  });
   const isRefused = (address: string) => refusalOf(asks(address)) !== null;
   expect([1, 2, 3].map(() => isRefused("192.0.2.1"))).toEqual([false, false, true]);
   expect(isRefused("192.0.2.2")).toBe(false);
@@ -20,14 +23,14 @@ test("each address has its own count, which begins anew every second", () => {
   expect(isRefused("192.0.2.1")).toBe(false);
 });
 
-test("who watches the node is not counted", () => {
-  const { refusalOf } = createRateLimit(1, fixture().service, still);
+test("requests for /health and /metrics are not counted", () => {
+  const { check: refusalOf } = createRateLimit(1, fixture().service, still);
   const refusals = ["/health", "/health?_=1", "/metrics"].map((url) => refusalOf(asks("a", url)));
   expect(refusals).toEqual([null, null, null]);
 });
 
-test("a token that names nobody counts for its address", async () => {
-  const { refusalOf } = createRateLimit(1, fixture().service, still);
+test("a request with an invalid token counts towards its address", async () => {
+  const { check: refusalOf } = createRateLimit(1, fixture().service, still);
   const headers = { authorization: "Bearer made-up" };
   expect(await refusalOf(asks("192.0.2.1", "/status", headers))).toBeNull();
   expect(refusalOf(asks("192.0.2.1"))).not.toBeNull();
@@ -40,8 +43,8 @@ const call = (remoteAddress: string, waits = false) => ({
   signal: new AbortController().signal,
 });
 
-test("calls of gRPC and requests of HTTP have one count, and the refusal says when to come again", async () => {
-  const { admit, refusalOf } = createRateLimit(2, fixture().service, still);
+test("gRPC calls and HTTP requests share one count, and a refusal says when to retry", async () => {
+  const { admit, check: refusalOf } = createRateLimit(2, fixture().service, still);
   await admit(call("192.0.2.1"));
   expect(await refusalOf(asks("192.0.2.1"))).toBeNull();
   const refused = { fault: { code: "request.tooMany", retryAfterMs: 1_000 } };
@@ -50,12 +53,15 @@ test("calls of gRPC and requests of HTTP have one count, and the refusal says wh
   expect(await refusalOf(asks("192.0.2.1"))).toMatchObject({ message });
 });
 
-test("a call that goes on waits for the next second, and its messages count", async () => {
+test("a streaming call waits for the next second, and its messages are counted", async () => {
   let nowMs = 0;
   const pause = async (ms: number) => {
     nowMs += ms;
   };
-  const { admit, refusalOf } = createRateLimit(2, fixture().service, { nowMs: () => nowMs, pause });
+  const { admit, check: refusalOf } = createRateLimit(2, fixture().service, {
+    nowMs: () => nowMs,
+    pause,
+  });
   await admit(call("192.0.2.1"));
   await admit(call("192.0.2.1"));
   const countMessage = await admit(call("192.0.2.1", true));

@@ -17,7 +17,7 @@ async function full() {
   return { ...server, first, letGo };
 }
 
-test("an increment without room is refused with a time to come back after", async () => {
+test("an increment at an overloaded node is refused with Retry-After", async () => {
   const { open, first, letGo } = await full();
   for (const target of ["/increment", "/increment?forward=false"]) {
     const socket = await open();
@@ -31,7 +31,7 @@ test("an increment without room is refused with a time to come back after", asyn
   expect(await nextAnswer(first)).toMatch(/^HTTP\/1\.1 200 /);
 });
 
-test("it is refused before its body is there", async () => {
+test("an increment at an overloaded node is refused before its body arrives", async () => {
   const { open, letGo } = await full();
   const socket = await open();
   socket.write("POST /increment HTTP/1.1\r\nhost: node\r\ncontent-length: 60000\r\n\r\n{");
@@ -39,7 +39,7 @@ test("it is refused before its body is there", async () => {
   letGo();
 });
 
-test("a body that took until there was no room any more is refused as well", async () => {
+test("a request is refused if the node becomes overloaded while its body arrives", async () => {
   const { service, arrived, letGo } = held();
   const { open, asked } = await start(service, { callLimits: oneCall });
   const slow = await open();
@@ -55,7 +55,7 @@ test("a body that took until there was no room any more is refused as well", asy
   letGo();
 });
 
-test("status, health, metrics and local reads are answered all the same", async () => {
+test("status, health, metrics and local reads are served at an overloaded node", async () => {
   const { open, letGo } = await full();
   const socket = await open();
   socket.write(increment("/increment"));
@@ -68,7 +68,7 @@ test("status, health, metrics and local reads are answered all the same", async 
   letGo();
 });
 
-test("reads have room of their own", async () => {
+test("reads have a limit of their own", async () => {
   const { open, letGo } = await full();
   const socket = await open();
   socket.write(get("/counter"));
@@ -76,7 +76,7 @@ test("reads have room of their own", async () => {
   letGo();
 });
 
-test("a linearizable read without room is refused; a local one is not", async () => {
+test("a linearizable read over the limit is refused, and a local read is not", async () => {
   const waiting = Promise.withResolvers<never>();
   const arrived = Promise.withResolvers<void>();
   const { open } = await start(
@@ -102,7 +102,7 @@ test("a linearizable read without room is refused; a local one is not", async ()
   waiting.reject(overloaded("the end of this test"));
 });
 
-test("a connection is of use again after a refusal, and after many", async () => {
+test("a connection stays usable after many refusals", async () => {
   const { open, first, letGo } = await full();
   const socket = await open();
   for (let each = 0; each < 20; each++) {
@@ -123,7 +123,7 @@ function letGoSoon(letGo: () => void): void {
   onTestFinished(() => clearInterval(timer));
 }
 
-test("refusals are counted like other answers", async () => {
+test("refusals are counted like other responses", async () => {
   const { open, counted, letGo } = await full();
   const socket = await open();
   socket.write(increment("/increment"));

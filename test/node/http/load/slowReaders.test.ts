@@ -28,7 +28,7 @@ async function cut(reason: string, counted: readonly string[]): Promise<void> {
   await expect.poll(() => counted).toContain(`http_connections_dropped_total ${reason}`);
 }
 
-test("a client that sends requests and takes no answer is cut before it is far ahead", async () => {
+test("a client that pipelines too many requests without reading is disconnected", async () => {
   const { service, arrived } = held();
   const limits = { ...httpLimits, aheadMax: 8 };
   const { open, counted } = await start(service, { limits });
@@ -44,7 +44,7 @@ test("a client that sends requests and takes no answer is cut before it is far a
   expect(await nextAnswer(other)).toMatch(/^HTTP\/1.1 200/);
 });
 
-test("a client that takes its answers may send any number of requests at once", async () => {
+test("a client that reads its responses may pipeline any number of requests", async () => {
   const limits = { ...httpLimits, aheadMax: 8, checkMs: 5, takeMs: 10 };
   const { open, counted } = await start({}, { limits });
   const socket = await open();
@@ -56,7 +56,7 @@ test("a client that takes its answers may send any number of requests at once", 
   expect(counted.filter((name) => name.startsWith("http_connections"))).toEqual([]);
 });
 
-test("an answer that is not taken in time costs its client the connection", async () => {
+test("a client that does not read a response in time is disconnected", async () => {
   const limits = { ...httpLimits, takeMs: 40, checkMs: 10 };
   const { open, counted } = await start(bulky, { limits });
   const [greedy, patient] = [await open(), await open()];
@@ -70,7 +70,7 @@ test("an answer that is not taken in time costs its client the connection", asyn
   expect(await nextAnswer(patient)).toMatch(/^HTTP\/1.1 200/);
 });
 
-test("a call that takes its time is not the client's stalling", async () => {
+test("a slow call does not count as a stalled client", async () => {
   const { service, arrived, letGo } = held();
   const limits = { ...httpLimits, takeMs: 1, checkMs: 5 };
   const { open, counted } = await start(service, { limits });
@@ -86,7 +86,7 @@ test("a call that takes its time is not the client's stalling", async () => {
   expect(counted.filter((name) => name.startsWith("http_connections"))).toEqual([]);
 });
 
-test("of answers that nobody takes only so many bytes are held, and the greediest loses", async () => {
+test("unread response bytes are bounded, and the client with the most is disconnected", async () => {
   const limits = { ...httpLimits, unsentBytesMax: 20 * 1_048_576, checkMs: 60_000 };
   const { open, counted } = await start(bulky, { limits });
   const [greedy, modest] = [await open(), await open()];

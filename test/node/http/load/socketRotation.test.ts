@@ -31,15 +31,15 @@ const one = { readingMin: 1, readingMax: 1, callsMs: never };
 const two = { readingMin: 2, readingMax: 2, callsMs: never };
 
 test("while nothing is refused, no connection is paused", async () => {
-  const turns = createSocketRotation({ ...two, turnMs: 1, calmMs: never });
+  const turns = createSocketRotation({ ...two, turnMs: 1, cooldownMs: never });
   const clients = sockets(10);
   for (const client of clients) turns.arrived(client);
   await turn();
   expect(paused(clients)).toBe(0);
 });
 
-test("while calls are refused, only so many connections are read", async () => {
-  const turns = createSocketRotation({ ...two, turnMs: never, calmMs: never });
+test("while calls are refused, only a limited number of connections are read", async () => {
+  const turns = createSocketRotation({ ...two, turnMs: never, cooldownMs: never });
   const clients = sockets(10);
   turns.refused();
   for (const client of clients) turns.arrived(client);
@@ -47,8 +47,8 @@ test("while calls are refused, only so many connections are read", async () => {
   expect(paused(clients)).toBe(8);
 });
 
-test("a connection that brought its call makes room for the one that waited longest", async () => {
-  const turns = createSocketRotation({ ...two, turnMs: never, calmMs: never });
+test("a connection that sent its call yields to the one that waited longest", async () => {
+  const turns = createSocketRotation({ ...two, turnMs: never, cooldownMs: never });
   const clients = sockets(4);
   const states = () => clients.map((each) => (each.paused ? "paused" : "read"));
   turns.refused();
@@ -60,8 +60,8 @@ test("a connection that brought its call makes room for the one that waited long
   expect(states()).toEqual(["paused", "read", "read", "paused"]);
 });
 
-test("connections that bring nothing do not keep the others from being read", async () => {
-  const turns = createSocketRotation({ ...two, turnMs: 1, calmMs: never });
+test("silent connections do not keep others from being read", async () => {
+  const turns = createSocketRotation({ ...two, turnMs: 1, cooldownMs: never });
   const clients = sockets(6);
   const read = new Set<number>();
   turns.refused();
@@ -77,8 +77,8 @@ test("connections that bring nothing do not keep the others from being read", as
   expect(paused(clients)).toBe(4);
 });
 
-test("once nothing was refused for a while, all are read again", async () => {
-  const turns = createSocketRotation({ ...one, turnMs: 1, calmMs: 5 });
+test("all connections are read again once nothing has been refused for a while", async () => {
+  const turns = createSocketRotation({ ...one, turnMs: 1, cooldownMs: 5 });
   const clients = sockets(10);
   turns.refused();
   for (const client of clients) turns.arrived(client);
@@ -93,7 +93,7 @@ test("once nothing was refused for a while, all are read again", async () => {
   expect(paused(clients)).toBe(0);
 });
 
-test("when calls take long, fewer are read at a time, and more again when they do not", async () => {
+test("fewer connections are read at a time when calls are slow, and more when they are fast", async () => {
   const limits = { readingMin: 2, readingMax: 8, turnMs: never, calmMs: never };
   const read = async (callsMs: number, turnsTaken: number) => {
     const turns = createSocketRotation({ ...limits, callsMs });
@@ -112,8 +112,8 @@ test("when calls take long, fewer are read at a time, and more again when they d
   expect(await read(never, 10)).toBe(limits.readingMax);
 });
 
-test("connections that are gone take no turn", async () => {
-  const turns = createSocketRotation({ ...one, turnMs: never, calmMs: never });
+test("closed connections take no turn", async () => {
+  const turns = createSocketRotation({ ...one, turnMs: never, cooldownMs: never });
   const [gone, waits] = [socket(), socket()];
   turns.refused();
   gone.destroyed = true;

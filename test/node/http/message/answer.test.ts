@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { answerJson, answerSteps } from "../../../../node/src/http/message/answer.ts";
+import { jsonResponse, jsonResponseInSteps } from "../../../../node/src/http/message/answer.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 
-test("in steps, an answer has the same text", () => {
+test("a response has the same text when it is built in steps", () => {
   const some = { minLength: 40, maxLength: 70 };
   const values = fc.oneof(
     fc.anything(),
@@ -12,7 +12,7 @@ test("in steps, an answer has the same text", () => {
   );
   fc.assert(
     fc.property(values, (value) => {
-      expect(finish(answerSteps(value))).toEqual(answerJson(value));
+      expect(finish(jsonResponseInSteps(value))).toEqual(jsonResponse(value));
     }),
   );
 });

@@ -8,7 +8,7 @@ const requestOf = (headers: Record<string, string>) => {
 };
 
 test.each([[{}], [{ "content-length": "400000" }]])(
-  "a long body is joined, or taken piece by piece (headers %o)",
+  "a long body is joined, or passed on piece by piece (headers %o)",
   async (headers) => {
     const whole = Buffer.concat(pieces);
     expect(whole.equals(await readBytes(requestOf(headers), 400_000))).toBe(true);

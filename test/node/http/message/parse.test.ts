@@ -5,7 +5,7 @@ import { finish } from "../../../../node/src/store/steps.ts";
 
 const parse = (json: string) => finish(parseSteps(json, Number));
 
-test("it reads what JSON.parse reads, and refuses what that refuses", () => {
+test("the parser accepts and refuses the same texts as JSON.parse", () => {
   const spaced = fc.tuple(fc.json(), fc.constantFrom("", " ", "\n\t"), fc.nat(3)).map(
     // With white space, as people write it.
     ([json, space, width]) => `${space}${JSON.stringify(JSON.parse(json), null, width)}${space}`,
@@ -36,7 +36,7 @@ test("it reads what JSON.parse reads, and refuses what that refuses", () => {
   );
 });
 
-test("a field named __proto__ is one like any other", () => {
+test("a field named __proto__ is an ordinary field", () => {
   const json = '{"__proto__":{"a":1},"b":{"__proto__":null}}';
   expect(JSON.stringify(parse(json))).toBe(json);
 });

@@ -1,8 +1,8 @@
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { answerJson } from "../../../../node/src/http/message/answer.ts";
-import { answerProblem, problems } from "../../../../node/src/http/message/problem.ts";
+import { jsonResponse } from "../../../../node/src/http/message/answer.ts";
+import { problemResponse, problems } from "../../../../node/src/http/message/problem.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
 import type { ReceiptFault } from "../../../../node/src/runtime/proofs/receipts.ts";
@@ -42,11 +42,11 @@ test("a problem document has type, title, status, code, detail and outcome", asy
   });
 });
 
-test("no answer draws on the terminal of who asks with curl", () => {
+test("no response contains terminal control characters", () => {
   const reason = "\u009b2J\u202e";
   const answers = [
-    answerProblem(new CallError({ code: "command.refused", reason }, reason)),
-    answerJson({ waitingFor: reason }),
+    problemResponse(new CallError({ code: "command.refused", reason }, reason)),
+    jsonResponse({ waitingFor: reason }),
   ];
   for (const { body } of answers) {
     expect(body).toMatch(/^[ -~]+$/);
@@ -77,7 +77,7 @@ test.each([
   expect(parts.asked).toEqual([]);
 });
 
-test("a body may have 1000 levels, and what has more is refused before it is parsed", async () => {
+test("a body may have 1000 levels, and a deeper one is refused before it is parsed", async () => {
   const nested = (lists: number) => `{"by": ${"[".repeat(lists)}${"]".repeat(lists)}}`;
   expect(await problemOf("/increment", increment(nested(999)))).toMatchObject({
     status: 400,
@@ -91,24 +91,27 @@ test("a body may have 1000 levels, and what has more is refused before it is par
   });
 });
 
-test("brackets in texts are no levels", async () => {
+test("brackets inside strings do not count as levels", async () => {
   const text = JSON.stringify(`\\"${"[".repeat(2_000)}`);
   const problem = await problemOf("/increment", increment(`{"by": ${text}}`));
   expect(problem).toMatchObject({ detail: expect.stringContaining(byExpected) });
 });
 
-test.each(["{", '{"by": }', "by=1", "\u0000"])("the text %j is no JSON", async (body) => {
-  const problem = await problemOf("/increment", increment(body));
-  expect(problem).toMatchObject({ status: 400, code: "request.notJson" });
-  expect(problem.detail).toMatch(/^the body: expected JSON: /);
-});
+test.each(["{", '{"by": }', "by=1", "\u0000"])(
+  "the body %j is refused as not JSON",
+  async (body) => {
+    const problem = await problemOf("/increment", increment(body));
+    expect(problem).toMatchObject({ status: 400, code: "request.notJson" });
+    expect(problem.detail).toMatch(/^the body: expected JSON: /);
+  },
+);
 
 test("a body that is not UTF-8 is refused", async () => {
   const problem = await problemOf("/increment", increment(Uint8Array.of(0x22, 0xff, 0x22)));
   expect(problem).toMatchObject({ status: 400, detail: "the body: expected UTF-8" });
 });
 
-test("what a page of another site sends is refused, whatever its type", async () => {
+test("a request from another site's page is refused, whatever its content type", async () => {
   const detail = `Origin: expected none, this node's endpoint or one of CORS_ORIGINS, got "${page.origin}"`;
   for (const headers of [page, { ...page, ...json }, { ...page, "content-type": "text/plain" }]) {
     const problem = await problemOf("/increment", increment('{"by": 1}', headers));
@@ -116,7 +119,7 @@ test("what a page of another site sends is refused, whatever its type", async ()
   }
 });
 
-test("other programs call it what they like, as `curl -d` does", async () => {
+test("a request without an Origin may have any content type, as with `curl -d`", async () => {
   const headers = { "content-type": "application/x-www-form-urlencoded" };
   const response = await createApp(fixture()).request(
     "/increment",
@@ -125,7 +128,7 @@ test("other programs call it what they like, as `curl -d` does", async () => {
   expect(response.status).toBe(200);
 });
 
-test("a compressed body is refused as such, and what is taken is said", async () => {
+test("a compressed body is refused with 415 and the accepted encodings", async () => {
   const init = increment(gzipSync('{"by": 1}'), { ...json, "content-encoding": "gzip" });
   const problem = await problemOf("/increment", init);
   expect(problem).toMatchObject({ status: 415, code: "request.contentEncoding" });
@@ -188,7 +191,7 @@ test.each([
   expect(parts.asked).toEqual([]);
 });
 
-test("forwarding is true or false", async () => {
+test("the forward parameter must be true or false", async () => {
   const problem = await problemOf("/increment?forward=no", { method: "POST" });
   expect(problem.detail).toBe('query parameter forward: expected true or false, got "no"');
 });
@@ -199,11 +202,14 @@ test.each([
   ["POST", "/counter", "GET, HEAD, OPTIONS"],
   ["DELETE", "/receipts/7", "GET, HEAD, OPTIONS"],
   ["PATCH", "/", "GET, HEAD, OPTIONS"],
-])("%s %s is not allowed, and the answer says what is", async (method, path, allow) => {
-  const problem = await problemOf(path, { method });
-  expect(problem).toMatchObject({ status: 405, code: "request.methodNotAllowed" });
-  expect(problem.headers.get("allow")).toBe(allow);
-});
+])(
+  "%s %s is not allowed, and the response lists the allowed methods",
+  async (method, path, allow) => {
+    const problem = await problemOf(path, { method });
+    expect(problem).toMatchObject({ status: 405, code: "request.methodNotAllowed" });
+    expect(problem.headers.get("allow")).toBe(allow);
+  },
+);
 
 test.each(["/incr/ement", "/Increment", "/receipts", "/receipts/7/path", "/status.json"])(
   "the path %s is unknown",
@@ -240,12 +246,15 @@ const receiptFaults: readonly [ReceiptFault, number, object, string | null][] = 
   [{ code: "receipt.compacted", firstIndex: 9 }, 410, { firstIndex: 9 }, null],
 ];
 
-test.each(receiptFaults)("the fault %j says where receipts are", async (fault, ...expected) => {
-  const [status, places, retryAfter] = expected;
-  const problem = await problemOf("/receipts/7", {}, fixture(failing(fault)));
-  expect(problem).toMatchObject({ ...fault, status, outcome: "definite", ...places });
-  expect(problem.headers.get("retry-after")).toBe(retryAfter);
-});
+test.each(receiptFaults)(
+  "the fault %j says which receipts are available",
+  async (fault, ...expected) => {
+    const [status, places, retryAfter] = expected;
+    const problem = await problemOf("/receipts/7", {}, fixture(failing(fault)));
+    expect(problem).toMatchObject({ ...fault, status, outcome: "definite", ...places });
+    expect(problem.headers.get("retry-after")).toBe(retryAfter);
+  },
+);
 
 test("every 503 is definite and every 504 is not", () => {
   for (const { status, outcome } of Object.values(problems)) {
@@ -254,7 +263,7 @@ test("every 503 is definite and every 504 is not", () => {
   }
 });
 
-test("details carry what the fault knows", async () => {
+test("a problem's detail includes the fault's data", async () => {
   const detail = async (fault: CallFault) =>
     (await problemOf("/increment", { method: "POST" }, fixture(failing(fault)))).detail;
   expect(await detail({ code: "command.refused", reason: "the counter is full" })).toBe(
@@ -273,7 +282,7 @@ test("an overloaded node says for how many whole seconds to wait", async () => {
   expect(problem.headers.get("retry-after")).toBe("3");
 });
 
-test("a node that does not lead names the leader, and in Location where to ask it", async () => {
+test("a follower names the leader in the body and in Location", async () => {
   const parts = fixture(failing({ code: "leader.elsewhere", leaderUrl }));
   const problem = await problemOf("/increment?forward=false", { method: "POST" }, parts);
   expect(problem.leader).toBe(leaderUrl);
@@ -291,7 +300,7 @@ test.each(["", "javascript:alert(1)", "http://a\r\nset-cookie: b", "not a URL"])
   },
 );
 
-test("a bug answers 500, indefinite, without its text, and is logged", async () => {
+test("a bug returns an indefinite 500 without its message, and is logged", async () => {
   const parts = fixture({ query: () => Promise.reject(new TypeError("secret detail")) });
   const problem = await problemOf("/counter", {}, parts);
   expect(problem).toMatchObject({ status: 500, code: "node.failed", outcome: "indefinite" });

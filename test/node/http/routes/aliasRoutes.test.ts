@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { addressOf, signCall } from "../../../../node/src/services/signed.ts";
+import { signCall, signerAddress } from "../../../../node/src/services/signed.ts";
 import { loneCluster, loneStore } from "../../../support/loneStore.ts";
 import { failing, fixture, leaderUrl } from "../fixture.ts";
 
@@ -12,7 +12,7 @@ async function ask(path: string, body?: object) {
 }
 
 test.each([{ toString: 1 }, { toString: null }, [1, { valueOf: 1 }]])(
-  "what is no text is refused as the call that is meant refuses it: %j",
+  "an alias refuses a non-string parameter as its target route does: %j",
   async (limit) => {
     const query = new URLSearchParams({ limit: JSON.stringify(limit) });
     const meant = await ask(`/api/v1/jobs?${query}`);
@@ -21,28 +21,31 @@ test.each([{ toString: 1 }, { toString: null }, [1, { valueOf: 1 }]])(
   },
 );
 
-test.each([".", ".."])("no parameter leads to another call: %s", async (address) => {
-  const { status, body } = await ask(`/api/tokenomics/balance?address=${address}`);
-  expect({ status, body }).toMatchObject({
-    status: 400,
-    body: { detail: `address: expected one, got "${address}"` },
-  });
-});
+test.each([".", ".."])(
+  "a parameter cannot redirect an alias to another route: %s",
+  async (address) => {
+    const { status, body } = await ask(`/api/tokenomics/balance?address=${address}`);
+    expect({ status, body }).toMatchObject({
+      status: 400,
+      body: { detail: `address: expected one, got "${address}"` },
+    });
+  },
+);
 
 const key = `0x${"a1".repeat(32)}`;
 const devices = "/api/idle-compute/devices";
 const device = { capabilities: { cpu: 1, memory_mb: 64, docker: false, wasm: true } };
 const register = "POST /api/v1/workers/register";
 
-test("who signs a call as it is sent speaks, whatever name it has", async () => {
+test("a call that is signed for an alias is accepted as its signer's", async () => {
   const signed = signCall(key, loneCluster, { route: `POST ${devices}`, body: device });
   expect(await ask(devices, signed)).toMatchObject({
     status: 200,
-    body: { address: addressOf(key), whenIdle: true, capabilities: { memoryMb: 64 } },
+    body: { address: signerAddress(key), whenIdle: true, capabilities: { memoryMb: 64 } },
   });
 });
 
-test("who may call by another name may do so again under one key, also with permissions on", async () => {
+test("a call through an alias can be retried with one idempotency key, also with permissions on", async () => {
   const app = createApp(fixture({ store: loneStore({ rootPassword: "its hash" }) }));
   const signed = signCall(key, loneCluster, { route: `POST ${devices}`, body: device });
   const headers = { "content-type": "application/json", "idempotency-key": "once" };
@@ -52,7 +55,7 @@ test("who may call by another name may do so again under one key, also with perm
   expect(await again.json()).toEqual(await first.json());
 });
 
-test("another node is to be asked by the name that was signed", async () => {
+test("a redirect to the leader keeps the alias that was signed", async () => {
   const app = createApp(fixture(failing({ code: "leader.elsewhere", leaderUrl })));
   const signed = signCall(key, loneCluster, { route: `POST ${devices}`, body: device });
   const init = { method: "POST", body: JSON.stringify(signed) };
@@ -61,7 +64,7 @@ test("another node is to be asked by the name that was signed", async () => {
   expect([status, headers.get("location")]).toEqual([421, location]);
 });
 
-test("a signature of one call counts for no other that means the same, or more", async () => {
+test("a signature for one route is invalid for an equivalent or broader route", async () => {
   const capabilities = { cpu: 1, memoryMb: 64, docker: false, wasm: true };
   const body = { capabilities, whenIdle: true };
   const own = signCall(key, loneCluster, { route: register, body });
@@ -81,7 +84,7 @@ test("a signature of one call counts for no other that means the same, or more",
   expect(await ask(devices, other)).toMatchObject({ status: 200 });
 });
 
-test("what a client says twice is refused, and so is a status that nothing leads to", async () => {
+test("a field that is sent under two names is refused, and so is an unknown status", async () => {
   expect(await ask("/api/nodes/query", { min_vram: 8, minVram: 9 })).toMatchObject({
     status: 400,
     body: { detail: "min_vram and minVram are the same: expected one of them" },
@@ -95,7 +98,7 @@ test("what a client says twice is refused, and so is a status that nothing leads
   });
 });
 
-test("what becomes a URL's query is no longer than a client could send one", async () => {
+test("a body that becomes a URL's query is limited to the size of a query", async () => {
   expect(await ask("/api/jobs/query", { status: "€".repeat(6_000) })).toMatchObject({
     status: 413,
     body: { detail: "the body: expected at most 16384 bytes" },

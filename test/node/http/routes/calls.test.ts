@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { tableSteps } from "../../../../node/src/framework/query.ts";
 import { service, table, value, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { sayWhatIsMissing } from "../../../../node/src/http/routes/calls.ts";
+import { addMissingPermission } from "../../../../node/src/http/routes/calls.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { flags } from "../../../../node/src/services/flags/index.ts";
@@ -35,7 +35,7 @@ test.each([
 });
 
 test.each(["%ff", "%C3", "100%"])(
-  "the parameter %s, which is no text, is refused",
+  "the parameter %s is refused because it is not UTF-8",
   async (name) => {
     const { status, body } = await ask(createApp(fixture()), `GET /flags/${name}`);
     expect({ status, ...body }).toMatchObject({ status: 400, code: "request.invalid" });
@@ -43,7 +43,7 @@ test.each(["%ff", "%C3", "100%"])(
   },
 );
 
-test("a refusal is a problem document, and so is what follows from it", async () => {
+test("a service's refusal is a problem document with CORS headers", async () => {
   const app = createApp(fixture());
   const { headers, body } = await ask(app, "GET /flags/a");
   expect(headers.get("content-type")).toBe("application/problem+json");
@@ -63,14 +63,14 @@ test("a refusal is a problem document, and so is what follows from it", async ()
   expect(changed.headers.get("content-type")).toBe("application/problem+json");
 });
 
-test("a command without a result is answered without content", async () => {
+test("a command without a result returns 204", async () => {
   const app = createApp(fixture());
   await ask(app, "PUT /flags/a", { on: true });
   const { status, headers, body } = await ask(app, "DELETE /flags/a");
   expect([status, headers.get("content-length"), body]).toEqual([204, null, ""]);
 });
 
-test("a key has the first answer come again, also a refusal's, and is for one command", async () => {
+test("an idempotency key repeats the first response, even a refusal, and is valid for one command", async () => {
   const app = createApp(fixture());
   const first = await ask(app, "DELETE /flags/a", undefined, "k");
   expect(first.status).toBe(404);
@@ -82,7 +82,7 @@ test("a key has the first answer come again, also a refusal's, and is for one co
   });
 });
 
-test("HEAD is answered as GET, without the body", async () => {
+test("HEAD responds like GET, without the body", async () => {
   const app = createApp(fixture());
   const { status, headers, body } = await ask(app, "HEAD /flags");
   expect([status, headers.get("content-length"), body]).toEqual([200, "2", ""]);
@@ -90,7 +90,7 @@ test("HEAD is answered as GET, without the body", async () => {
   expect((await ask(app, "HEAD /increment")).status).toBe(405);
 });
 
-test("whoever may not is told what is missing, and who they are not is asked first", async () => {
+test("an anonymous caller gets 401, and a denied user is told which permission is missing", async () => {
   const app = createApp(fixture({ store: loneStore({ rootPassword: "its hash" }) }));
   for (const call of ["GET /flags", "DELETE /flags/a"]) {
     expect((await ask(app, call)).body).toMatchObject({
@@ -102,21 +102,21 @@ test("whoever may not is told what is missing, and who they are not is asked fir
   const denied = new CallError({ code: "command.denied", reason }, reason);
   const tell = (route: string) => {
     const call = flags.calls.find((each) => each.route === route) ?? expect.fail();
-    return () => sayWhatIsMissing({ definition: flags, call })(denied);
+    return () => addMissingPermission({ definition: flags, call })(denied);
   };
   const takes = (what: string) => `${reason}: ${what} "dstack-cluster/flags"`;
   expect(tell("GET /flags")).toThrow(takes("GET /flags takes the permission to read"));
   expect(tell("PUT /flags/:name")).toThrow(takes("PUT /flags/:name takes the permission to write"));
 });
 
-test("another node is to be asked for the same path and query", async () => {
+test("a redirect to the leader keeps the path and the query", async () => {
   const elsewhere = createApp(fixture(failing({ code: "leader.elsewhere", leaderUrl })));
   const path = "/flags/a%2Fb%5C%25?forward=false";
   const { status, headers } = await ask(elsewhere, `PUT /${path}`, { on: true });
   expect([status, headers.get("location")]).toEqual([421, leaderUrl + path]);
 });
 
-test("what a service takes by its query is read by its schema", async () => {
+test("a service's query parameters are validated by its schema", async () => {
   const texts = service("texts", { last: value(z.string()) });
   texts.query(
     "GET /texts",
@@ -136,7 +136,7 @@ test("what a service takes by its query is read by its schema", async () => {
   });
 });
 
-test("a question with a body is a query: no command comes of it", async () => {
+test("a query with a body proposes no command", async () => {
   const sums = service("sums", {}).query(
     "POST /sum",
     { body: z.array(z.int()) },
@@ -156,7 +156,7 @@ test("a question with a body is a query: no command comes of it", async () => {
   expect(parts.asked).toEqual([["query", "local"]]);
 });
 
-test("a body nested so deeply that nobody could write it out again is refused", async () => {
+test("a body that is nested too deeply is refused", async () => {
   const anything = service("anything", {});
   anything.command("POST /json", { body: z.json() }, () => 1);
   anything.command("POST /unknown", { body: z.unknown() }, () => 1);
@@ -171,7 +171,7 @@ test("a body nested so deeply that nobody could write it out again is refused", 
   expect(parts.asked).toEqual([]);
 });
 
-test("a long body of who may not send it is not read", async () => {
+test("a long body from a caller without permission is refused before it is parsed", async () => {
   const parts = fixture({ store: loneStore({ rootPassword: "its hash" }) });
   const app = createApp(parts);
   for (const [length, status] of [
@@ -183,7 +183,7 @@ test("a long body of who may not send it is not read", async () => {
   }
 });
 
-test("others go on while a query takes its steps, and it answers of one moment", async () => {
+test("other requests proceed while a query runs in steps, and the query sees one revision", async () => {
   let isWritten = false;
   const rows = service("rows", { rows: table(z.int()) })
     .command("POST /rows", ({ rows }) => rows.set("a", 1))
@@ -216,7 +216,7 @@ test("a large table is read in steps", async () => {
   expect(Object.keys((await ask(app, "GET /flags")).body)).toHaveLength(200);
 });
 
-test("a stream is denied to whom its table is, and none begins for a HEAD", async () => {
+test("a stream needs its table's permission, and HEAD starts no stream", async () => {
   const headers = { accept: "text/event-stream" };
   const closed = createApp(fixture({ store: loneStore({ rootPassword: "its hash" }) }));
   const denied = await closed.request("/flags", { headers });
@@ -237,7 +237,7 @@ test("a stream ends instead of sending a heartbeat once its member is unhealthy"
   expect(pieces).toEqual([expect.stringMatching(/^event: state/), ": alive\n\n"]);
 });
 
-test("a query that throws has failed for good, also for programs that ask again", async () => {
+test("a query that throws fails definitely, so clients do not retry it", async () => {
   const slips = service("slips", { rows: table(z.int()) })
     .query("GET /slips", () => {
       throw new Error("a slip");
@@ -256,7 +256,7 @@ test("a query that throws has failed for good, also for programs that ask again"
   expect(parts.logged).toHaveLength(4);
 });
 
-test("a schema or a query that does not end is that request's 500", async () => {
+test("a schema or a query that never ends fails only that request, with 500", async () => {
   const endless = service("endless", { rows: table(z.int()) })
     .command("POST /endless", { body: z.string().regex(/^(a+)+$/) }, ({ body }) => body)
     .query("GET /endless", () => {

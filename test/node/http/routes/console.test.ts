@@ -1,7 +1,11 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { answerFile, answerPage, wantsPage } from "../../../../node/src/http/routes/console.ts";
+import {
+  consoleFileResponse,
+  consolePageResponse,
+  wantsPage,
+} from "../../../../node/src/http/routes/console.ts";
 import type { LiveReport } from "../../../../node/src/runtime/nodeApi.ts";
 
 const folder = join(import.meta.dirname, "../../../../node/src/console");
@@ -9,7 +13,7 @@ const names = globSync("*", { cwd: folder });
 
 const pageFor = (...endpoints: readonly string[]) => {
   const members = endpoints.map((endpoint) => ({ endpoint }));
-  return answerPage({ live: () => ({ members }) as unknown as LiveReport });
+  return consolePageResponse({ live: () => ({ members }) as unknown as LiveReport });
 };
 const reached = (answer: ReturnType<typeof pageFor>) =>
   /connect-src ([^;]*)/.exec(answer.headers["content-security-policy"] ?? "")?.[1];
@@ -21,7 +25,7 @@ test("browsers get the page, and programs the list", () => {
   expect(wantsPage()).toBe(false);
 });
 
-test("the page may reach the members, and nobody whom a member's endpoint names beside", () => {
+test("the page may connect to the members' origins only, whatever their endpoints contain", () => {
   expect(reached(pageFor("https://a.example/x", "http://b.example:81"))).toBe(
     "'self' https://a.example wss://a.example http://b.example:81 ws://b.example:81",
   );
@@ -29,17 +33,17 @@ test("the page may reach the members, and nobody whom a member's endpoint names 
   expect(reached(pageFor(...hostile))).toBe("'self'");
 });
 
-test("every file of the console is sent, and whatever it loads is one of them", () => {
+test("every file of the console is served, and loads only other files of the console", () => {
   for (const name of names) {
     const text = readFileSync(join(folder, name), "utf8");
-    expect(answerFile(name).body).toBe(text);
+    expect(consoleFileResponse(name).body).toBe(text);
     const loaded = text.matchAll(/(?:from "\.\/|(?:href|src)="console\/)([\w.]+)"/g);
     expect(names).toEqual(expect.arrayContaining([...loaded].map(([, file]) => file)));
   }
 });
 
-test("no other file is", () => {
+test("files outside the console's list are not served", () => {
   for (const name of ["../main.ts", "toString", ""]) {
-    expect(() => answerFile(name)).toThrow("the console has no file");
+    expect(() => consoleFileResponse(name)).toThrow("the console has no file");
   }
 });

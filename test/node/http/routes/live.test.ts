@@ -5,7 +5,7 @@ import { afterEach, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { bootKey } from "../../../../node/src/consensus/state/ids.ts";
 import {
-  asksForLive,
+  isLiveStreamRequest,
   type LiveLimits,
   livePath,
   serveLive,
@@ -46,8 +46,8 @@ async function serve(given: Partial<LiveLimits>, live = newService().live) {
   const { count, counted } = recordingCount();
   const limits = { streamsMax: 8, missedMax: 3, everyMs: neverMs, lookMs: 5, ...given };
   const stream = serveLive({ live }, count, limits);
-  const server = createServer({ shouldUpgradeCallback: asksForLive });
-  server.on("upgrade", stream.welcome);
+  const server = createServer({ shouldUpgradeCallback: isLiveStreamRequest });
+  server.on("upgrade", stream.accept);
   const port = await listenLocally(server);
   return { stream, counted, open: () => connect(port) };
 }
@@ -63,7 +63,7 @@ async function next(socket: WebSocket): Promise<LiveReport> {
   return JSON.parse(String(data)) as LiveReport;
 }
 
-test("the first document comes at once, and the next as soon as another one leads", async () => {
+test("the first document is sent at once, and the next as soon as the leader changes", async () => {
   const calm = newService().live();
   let term = 1;
   const { open } = await serve({}, () => ({ ...calm, status: { ...calm.status, term } }));
@@ -73,7 +73,7 @@ test("the first document comes at once, and the next as soon as another one lead
   expect((await next(socket)).status.term).toBe(2);
 });
 
-test("who takes nothing loses the stream", async () => {
+test("a client that reads nothing loses its stream", async () => {
   const calm = newService().live();
   const version = "0".repeat(4 * 1_024 * 1_024);
   const node = { ...calm.status.node, version };
@@ -88,7 +88,7 @@ test("who takes nothing loses the stream", async () => {
   await expect.poll(() => counted).toContainEqual(dropped);
 });
 
-test("where there are too many, the oldest of those who have most makes room", async () => {
+test("the network with the most streams loses its oldest one when there are too many", async () => {
   const { open, counted } = await serve({ streamsMax: 2 });
   const sockets = [open()];
   for (const opened of sockets) {
@@ -101,7 +101,7 @@ test("where there are too many, the oldest of those who have most makes room", a
   expect(sockets.slice(1).map(({ readyState }) => readyState)).toEqual([1, 1]);
 });
 
-test("who speaks where only listening is asked for is turned away", async () => {
+test("a client that sends a message is disconnected", async () => {
   const { open } = await serve({});
   const socket = open();
   await next(socket);
@@ -126,7 +126,7 @@ async function node(options: Partial<HttpOptions> = {}) {
   return { server, counted };
 }
 
-test("a node that stops says so to all who follow it", async () => {
+test("a stopping node closes all streams with code 1001", async () => {
   const { server } = await node();
   const socket = connect(server.port);
   await next(socket);
@@ -134,7 +134,7 @@ test("a node that stops says so to all who follow it", async () => {
   expect(code).toBe(1001);
 });
 
-test("a stream keeps its place where idle connections make room", async () => {
+test("a stream is not closed with the idle connections", async () => {
   const limits = { ...httpLimits, connectionsMax: 2, askMs: 0 };
   const { server, counted } = await node({ limits });
   const socket = connect(server.port);
@@ -150,7 +150,7 @@ test("a stream keeps its place where idle connections make room", async () => {
   expect(socket.readyState).toBe(WebSocket.OPEN);
 });
 
-test("streams count towards the limit on their caller", async () => {
+test("streams count towards their caller's rate limit", async () => {
   const { server, counted } = await node({ rateLimit: 0 });
   const headers = { upgrade: "websocket", connection: "upgrade" };
   const asked = request({ host, port: server.port, path: livePath, headers }).end();
@@ -163,7 +163,7 @@ test("streams count towards the limit on their caller", async () => {
 });
 
 test.each(["h2c", "websocket"])(
-  "a request that would rather speak %s is answered",
+  "a request that offers an upgrade to %s gets an ordinary response",
   async (upgrade) => {
     const { server } = await node();
     const headers = { upgrade, connection: "upgrade" };

@@ -38,7 +38,7 @@ test("the document is valid OpenAPI 3.1", async () => {
   expect(validator.version).toBe("3.1");
 });
 
-test("it has exactly the routes that answer", async () => {
+test("the document lists exactly the routes that are served", async () => {
   const { paths } = await documentOf();
   const described = Object.entries(paths).flatMap(([path, its]) =>
     Object.keys(its).map((method) => `${method.toUpperCase()} ${path}`),
@@ -51,7 +51,7 @@ test("it has exactly the routes that answer", async () => {
   expect(described).toContain("PUT /flags/{name}");
 });
 
-test("a command's entry tells its body, its key and the permission that it needs", async () => {
+test("a command's entry describes its body, its idempotency key and the permission that it needs", async () => {
   const { paths } = await documentOf();
   const put = paths["/flags/{name}"]?.put;
   expect(put).toMatchObject({
@@ -67,7 +67,7 @@ test("a command's entry tells its body, its key and the permission that it needs
   expect(paths["/increment"]?.post).toMatchObject({ requestBody: { required: false } });
 });
 
-test("a query's entry tells which parameters it must have", async () => {
+test("a query's entry marks its required parameters", async () => {
   const { paths } = await documentOf();
   const parameters = paths["/trees"]?.get?.parameters;
   expect(parameters).toMatchObject([
@@ -77,7 +77,7 @@ test("a query's entry tells which parameters it must have", async () => {
   ]);
 });
 
-test("another name's entry has what its call takes, as that name's clients say it", async () => {
+test("an alias's entry has its target's input, under the alias's field names", async () => {
   const { paths } = await documentOf();
   expect(paths["/api/tokenomics/balance"]?.get?.parameters).toMatchObject([
     { name: "address", in: "query", required: true },
@@ -109,7 +109,7 @@ test("another name's entry has what its call takes, as that name's clients say i
   });
 });
 
-test("a schema that refers to itself does so from where it stands", async () => {
+test("a recursive schema's references are relative to its place in the document", async () => {
   const document = await documentOf();
   const references = [...JSON.stringify(document).matchAll(/"\$ref":"#\/(paths[^"]+)"/g)];
   expect(references.length).toBeGreaterThan(0);

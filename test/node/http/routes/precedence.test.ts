@@ -35,7 +35,7 @@ async function routed(services: readonly AnyService[], path: string): Promise<st
     : JSON.parse((request as { command: string }).command)[1];
 }
 
-test("both ways into the node choose the same route, in whatever order they were declared", async () => {
+test("the router and the fast path choose the same route, whatever the order of declaration", async () => {
   const sent = fc.array(literals, { minLength: 1, maxLength: 3 }).map(pathOf);
   const property = fc.asyncProperty(paths, sent, async (declared, path) => {
     const services = [declaring(declared)];
@@ -48,7 +48,7 @@ test("both ways into the node choose the same route, in whatever order they were
   await fc.assert(property, { numRuns: 200 });
 });
 
-test("what one path does not take, one with parameters may, and all that is taken is named", async () => {
+test("a path with parameters handles methods that a fixed path lacks, and Allow lists them all", async () => {
   const lots = service("lots", {})
     .query("GET /lots/:id", ({ params }) => params.id)
     .command("POST /lots/close", () => 1);

@@ -4,7 +4,7 @@ import { inBothCases } from "../../../../node/src/http/routes/snakeCaseAnswers.t
 import { services } from "../../../../node/src/services/registry.ts";
 import { fixture } from "../fixture.ts";
 
-test("our names get a twin at every depth, and no field is replaced", () => {
+test("camelCase fields get a snake_case copy at every depth, and no field is replaced", () => {
   const inner = { memoryMb: 1, memory_mb: 1 };
   expect(inBothCases([{ lastUse: [{ memoryMb: 1 }], aB: 1, a_b: 2, none: null }])).toEqual([
     { lastUse: [inner], last_use: [inner], aB: 1, a_b: 2, none: null },
@@ -18,7 +18,7 @@ test.each([
   { transactions: [{ chainId: "0x1" }] },
   { ballot: { primaryType: "Ballot", domain: { chainId: 1 } } },
   { paid: { "0xAbCd": "1" } },
-])("names that are not ours stay alone: %j", (value) => {
+])("user-defined names are left unchanged: %j", (value) => {
   expect(inBothCases(value)).toEqual(value);
 });
 

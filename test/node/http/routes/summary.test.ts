@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { loadBuiltIn, nothingOutside, summaries } from "../../../../node/src/services/load.ts";
+import { loadBuiltIn, noExternalSystems, summaries } from "../../../../node/src/services/load.ts";
 import { fixture, status } from "../fixture.ts";
 
 test("the dashboard has each service's figures, or the reason why not", async () => {
-  const services = await loadBuiltIn(nothingOutside, ["benchmark"]);
+  const services = await loadBuiltIn(noExternalSystems, ["benchmark"]);
   const app = createApp({ ...fixture(), services, summaries, servicesOff: ["benchmark"] });
   await app.request("/increment", { method: "POST" });
   const answer = await (await app.request("/api/dashboard/stats")).json();
@@ -26,7 +26,7 @@ test.each([
   [{ ok: true }, 200],
   [{ ok: false, reason: "no leader" }, 503],
 ] as const)(
-  "with %j, /health names what is away, and tells more if asked",
+  "with %j, /health names the unreachable dependencies, and gives details if verbose",
   async (health, code) => {
     const outage = { part: "database", since: "then", reason: "refused", affects: "no copy" };
     const part = { ...outage, ok: false, checked: "now" };

@@ -8,7 +8,7 @@ import {
   createClientFinder,
   recordClientAddress,
 } from "../../../../node/src/http/clientAddress.ts";
-import { asksForTable } from "../../../../node/src/http/routes/serviceRoutes.ts";
+import { createTableRequestMatcher } from "../../../../node/src/http/routes/serviceRoutes.ts";
 import { serveTableSockets } from "../../../../node/src/http/routes/tableSocket.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { listenLocally } from "../../../support/servers.ts";
@@ -24,10 +24,10 @@ async function serve(store = loneStore()) {
   const parts = fixture({ store: { ...store, subscribe } });
   const app = createApp(parts);
   const sockets = serveTableSockets(app.fetch, 2);
-  const server = createServer({ shouldUpgradeCallback: asksForTable(parts.services) });
+  const server = createServer({ shouldUpgradeCallback: createTableRequestMatcher(parts.services) });
   const findClient = createClientFinder(["127.0.0.1"]);
   server.on("upgrade", (request) => recordClientAddress(request, findClient));
-  server.on("upgrade", sockets.welcome);
+  server.on("upgrade", sockets.accept);
   const port = await listenLocally(server);
   const open = (from = "10.0.0.1") =>
     new WebSocket(`ws://127.0.0.1:${port}/flags`, { headers: { "x-forwarded-for": from } });
@@ -51,13 +51,13 @@ test("a client gets the table, then its changes, and leaves nothing behind", asy
   await expect.poll(() => streams.size).toBe(0);
 });
 
-test("it needs the route's permission", async () => {
+test("a WebSocket needs the route's permission", async () => {
   const { open, streams } = await serve(loneStore({ rootPassword: "its hash" }));
   const [error] = await once(open(), "error");
   expect([error.message, streams.size]).toEqual([expect.stringContaining("401"), 0]);
 });
 
-test("a client beyond the limit is refused, and the others are told when the node goes away", async () => {
+test("a client beyond the limit is refused, and the others are notified when the node stops", async () => {
   const { open, sockets, streams } = await serve();
   const clients = [open(), open()];
   await Promise.all(clients.map((client) => once(client, "open")));
@@ -68,7 +68,7 @@ test("a client beyond the limit is refused, and the others are told when the nod
   await expect.poll(() => streams.size).toBe(0);
 });
 
-test("one network that holds all places loses its oldest stream to another", async () => {
+test("a network that holds all streams loses its oldest one to another network", async () => {
   const { open, sockets } = await serve();
   const oldest = open();
   await once(oldest, "open");

@@ -9,7 +9,7 @@ import { computeCid } from "../../../../node/src/services/content/cid.ts";
 import { createDiskFileStore } from "../../../../node/src/services/content/files.ts";
 import { content } from "../../../../node/src/services/content/index.ts";
 import { signUpload } from "../../../../node/src/services/content/uploaders.ts";
-import { addressOf } from "../../../../node/src/services/signed.ts";
+import { signerAddress } from "../../../../node/src/services/signed.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../../http/fixture.ts";
@@ -133,12 +133,12 @@ test("workers upload results with a signature, and anyone can read by CID, while
   expect(await upload("")).toBe(401);
   expect(await upload(signed)).toBe(401);
   // The worker that signed has a job now.
-  cluster.call("POST /found", { body: `held/${addressOf(key)}` });
+  cluster.call("POST /found", { body: `held/${signerAddress(key)}` });
   expect(await upload(signed)).toBe(200);
   expect(await upload(signed, "another's result")).toBe(401);
   expect(await (await app.request(`/ipfs/${cid}`)).text()).toBe("a result");
   const creator = `0x${"c4".repeat(32)}`;
-  cluster.call("POST /found", { body: `asks/${addressOf(creator)}` });
+  cluster.call("POST /found", { body: `asks/${signerAddress(creator)}` });
   expect(await upload(signUpload(creator, cluster.cluster, cid))).toBe(200);
   expect(await upload(`${signed}&days=31`)).toBe(400);
   // Half of the space is reserved for callers with the permission.

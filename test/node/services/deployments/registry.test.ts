@@ -3,7 +3,7 @@ import { buildRegistryAuth } from "../../../../node/src/services/deployments/mem
 import { loginOwner, parseRegistry } from "../../../../node/src/services/deployments/registry.ts";
 import { deploymentSpec } from "../../../../node/src/services/deployments/spec.ts";
 import type { Deployment } from "../../../../node/src/services/deployments/tables.ts";
-import { envKey, sealEnv } from "../../../../node/src/services/sealedEnv.ts";
+import { sealEnv, serveEnvKey } from "../../../../node/src/services/sealedEnv.ts";
 
 test.each([
   ["nginx:1.29", "index.docker.io"],
@@ -18,7 +18,9 @@ test.each([
 test("a login is sent only to the registry that it was sealed for", async () => {
   const chain = { chainId: 31_337, contract: `0x${"c".repeat(40)}`, confirmations: 1 };
   const at = { chain, secret: async () => "11".repeat(32), sign: () => "" };
-  const { publicKey } = (await (await envKey(at, "deployments")).json()) as { publicKey: string };
+  const { publicKey } = (await (await serveEnvKey(at, "deployments")).json()) as {
+    publicKey: string;
+  };
   const [login, image] = [{ username: "ann", password: "secret" }, "registry.example/web:1"];
   const owner = { ...chain, service: "deployments", owner: loginOwner("web", image) } as const;
   const registryAuth = await sealEnv(login, publicKey, owner);

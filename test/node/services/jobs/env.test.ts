@@ -1,6 +1,6 @@
 import { bytesToHex } from "@noble/hashes/utils";
 import { expect, test } from "vitest";
-import { signerOfText } from "../../../../node/src/chain/signed/signatures.ts";
+import { recoverTextSigner } from "../../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../../node/src/framework/memberWord.ts";
 import { isRefusal, refuse } from "../../../../node/src/framework/refusal.ts";
 import type { At } from "../../../../node/src/framework/service.ts";
@@ -8,8 +8,13 @@ import { generateKeyPair } from "../../../../node/src/services/hpke.ts";
 import { jobs } from "../../../../node/src/services/jobs/index.ts";
 import { serveJobEnv } from "../../../../node/src/services/jobs/openEnv.ts";
 import type { jobTables } from "../../../../node/src/services/jobs/tables.ts";
-import { envKey, openEnv, sealEnv, wordOnKey } from "../../../../node/src/services/sealedEnv.ts";
-import { addressOf, signCall } from "../../../../node/src/services/signed.ts";
+import {
+  envKeyStatementText,
+  openEnv,
+  sealEnv,
+  serveEnvKey,
+} from "../../../../node/src/services/sealedEnv.ts";
+import { signCall, signerAddress } from "../../../../node/src/services/signed.ts";
 import { ann, bob, createMarket, creator, type Market } from "./market.ts";
 
 type Here = At<typeof jobTables>;
@@ -21,10 +26,13 @@ const member = ({ cluster }: Market): Here =>
   cluster.at(jobs, cluster.cluster.members[1] ?? "", () => expect.unreachable("no chain"));
 const ownerIn = ({ cluster: { cluster } }: Market, key: string) => {
   const { chainId, contract } = cluster;
-  return { chainId, contract, service: "jobs", owner: addressOf(key) } as const;
+  return { chainId, contract, service: "jobs", owner: signerAddress(key) } as const;
 };
 const keyOf = async (market: Market) =>
-  (await (await envKey(member(market), "jobs")).json()) as { publicKey: string; signature: string };
+  (await (await serveEnvKey(member(market), "jobs")).json()) as {
+    publicKey: string;
+    signature: string;
+  };
 const sealedBy = async (market: Market, key: string) =>
   sealEnv(env, (await keyOf(market)).publicKey, ownerIn(market, key));
 
@@ -66,7 +74,7 @@ test("only the worker that currently has a job can read its variables", async ()
 
   expect(await ask(market, signed(market, bob, { fence, publicKey }))).toBe("fence.old");
   expect(await ask(market, signed(market, ann, { fence: 0, publicKey }))).toBe("fence.old");
-  expect(await ask(market, { ...call, by: addressOf(bob) })).toBe("signature.wrong");
+  expect(await ask(market, { ...call, by: signerAddress(bob) })).toBe("signature.wrong");
   expect(await ask(market, { ...call, publicKey: "ab".repeat(32) })).toBe("signature.wrong");
   market.say(ann, `POST /api/v1/jobs/${id}/release`, { fence });
   expect(await ask(market, call)).toBe("fence.old");
@@ -101,10 +109,13 @@ test("a member that has not yet applied the claim waits for it", async () => {
 test("the sealing key is the same at all members, and signed by the one that returns it", async () => {
   const market = createMarket();
   const { publicKey: known, signature } = await keyOf(market);
-  const word = memberWord("jobs", wordOnKey({ ...market.cluster.cluster, service: "jobs" }, known));
-  expect(signerOfText(word, signature)).toBe(member(market).member);
+  const word = memberWord(
+    "jobs",
+    envKeyStatementText({ ...market.cluster.cluster, service: "jobs" }, known),
+  );
+  expect(recoverTextSigner(word, signature)).toBe(member(market).member);
   const other = market.cluster.at(jobs, market.cluster.cluster.members[2] ?? "", async () => null);
-  expect(await (await envKey(other, "jobs")).json()).toMatchObject({ publicKey: known });
+  expect(await (await serveEnvKey(other, "jobs")).json()).toMatchObject({ publicKey: known });
 });
 
 test("unsealed variables are refused with what was expected", () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Job } from "../../../../node/src/services/jobs/schema.ts";
-import { addressOf } from "../../../../node/src/services/signed.ts";
+import { signerAddress } from "../../../../node/src/services/signed.ts";
 import {
   ann,
   annsAddress,
@@ -198,7 +198,7 @@ test("a job fails after three failed attempts, and reports the last error", () =
   const id = market.create();
   for (const [nth, key] of [ann, bob, creator].entries()) {
     market.register(key);
-    market.call(`POST /api/v1/workers/${addressOf(key)}/verify`);
+    market.call(`POST /api/v1/workers/${signerAddress(key)}/verify`);
     const fence = claim(market, key, id);
     market.say(key, `POST /api/v1/jobs/${id}/fail`, { fence, error: `broken ${nth}` });
   }

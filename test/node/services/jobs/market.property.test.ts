@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Happening, Job } from "../../../../node/src/services/jobs/schema.ts";
-import { counted, noTotals, overviewOf } from "../../../../node/src/services/jobs/totals.ts";
+import type { HistoryEntry, Job } from "../../../../node/src/services/jobs/schema.ts";
+import { addToTotals, noTotals, toOverview } from "../../../../node/src/services/jobs/totals.ts";
 import type { Change, Worker } from "../../../../node/src/services/market/workers.ts";
-import { addressOf } from "../../../../node/src/services/signed.ts";
+import { signerAddress } from "../../../../node/src/services/signed.ts";
 import { createMarket, creator, keyOf, type Market } from "./market.ts";
 
 const keys = ["a1", "b0", "d4"].map(keyOf);
@@ -126,17 +126,17 @@ test("every job ends once and the totals agree, after any sequence of calls", as
 
 function check({ get }: Market): void {
   const jobs = get("/api/v1/jobs", { limit: "200" }) as (Job & { submittedBy: string[] })[];
-  const workers = keys.map((key) => get(`/api/v1/workers/${addressOf(key)}`) as Worker);
-  const rows: Happening[] = [];
+  const workers = keys.map((key) => get(`/api/v1/workers/${signerAddress(key)}`) as Worker);
+  const rows: HistoryEntry[] = [];
   let totals = noTotals;
   for (const job of jobs) {
-    const history = get(`/api/v1/jobs/${job.id}/events`) as Happening[];
+    const history = get(`/api/v1/jobs/${job.id}/events`) as HistoryEntry[];
     expect(history.filter(({ to }) => final.includes(to))).toHaveLength(1);
     expect(history.at(-1)?.to).toBe(job.status);
-    for (const row of history) totals = counted(totals, row, job);
+    for (const row of history) totals = addToTotals(totals, row, job);
     rows.push(...history);
   }
-  expect(get("/api/v1/jobs/stats/overview")).toMatchObject(overviewOf(totals));
+  expect(get("/api/v1/jobs/stats/overview")).toMatchObject(toOverview(totals));
   for (const { address, reputation, jobsCompleted, jobsFailed, active } of workers) {
     const changes = get(`/api/v1/workers/${address}/reputation-history`) as Change[];
     expect(changes.reduce((sum, { delta }) => sum + delta, 0)).toBe(reputation);

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { someOf } from "../../../../node/src/services/jobs/placement.ts";
+import { sampleRows } from "../../../../node/src/services/jobs/placement.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -18,7 +18,7 @@ test.each([
   const taken = new Set<string>();
   for (let draw = 0; draw < 256; draw += 8) {
     vi.spyOn(Math, "random").mockReturnValue(draw / 256);
-    const some = someOf(rows, "", 8, () => true, seenMost);
+    const some = sampleRows(rows, "", 8, () => true, seenMost);
     expect(some).toHaveLength(8);
     for (const id of some) taken.add(id);
   }

@@ -3,7 +3,7 @@ import * as Hex from "ox/Hex";
 import { expect, test } from "vitest";
 import { service, z } from "../../../../node/src/framework/service.ts";
 import { jobTables } from "../../../../node/src/services/jobs/tables.ts";
-import { addressOf } from "../../../../node/src/services/signed.ts";
+import { signerAddress } from "../../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../../node/src/services/typedCall.ts";
 import { ann, bob, cidOf, createMarket, creator, described, type Market } from "./market.ts";
 
@@ -124,7 +124,7 @@ async function fund(market: Market, id: string, description: object, funding = i
   const descriptionHash = Hash.keccak256(Hex.fromString(sortedJson(description)));
   const terms = { token: nobody, provider: nobody, reward: "7", deadline: "2000" };
   const spec = { ...terms, reviewSeconds: 60, minReputation: 0, inputCid: "", descriptionHash };
-  const by = addressOf(creator);
+  const by = signerAddress(creator);
   await market.tell("JobCreated", { id, creator: by, funding: `0x${funding.repeat(64)}`, spec });
   return market.call(`POST /api/v1/jobs/c${id}/description`, description);
 }

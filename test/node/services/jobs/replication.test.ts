@@ -7,7 +7,7 @@ import {
   nextJobState,
 } from "../../../../node/src/services/jobs/lifecycle.ts";
 import type { Job } from "../../../../node/src/services/jobs/schema.ts";
-import { addressOf } from "../../../../node/src/services/signed.ts";
+import { signerAddress } from "../../../../node/src/services/signed.ts";
 import { aJob } from "./aJob.ts";
 import {
   ann,
@@ -102,7 +102,7 @@ test("a job whose results never agree fails with the reason", () => {
 });
 
 const carl = keyOf("ca");
-const [bobs, carls] = [addressOf(bob), addressOf(carl)];
+const [bobs, carls] = [signerAddress(bob), signerAddress(carl)];
 
 function submit({ say }: Market, key: string, id: string, letter: string) {
   const { fence } = say(key, `POST /api/v1/jobs/${id}/claim`).body as { fence: number };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { addressOf } from "../../../../node/src/services/signed.ts";
+import { signerAddress } from "../../../../node/src/services/signed.ts";
 import { ann, createMarket, creator, described } from "./market.ts";
 
 const { deadline: _deadline, ...job } = described;
@@ -21,7 +21,7 @@ test("a schedule posts its job once per due time, across leader changes, until i
   // Its first timer must not go off as well.
   const { nextMs } = put({ withinSeconds: 600 }).body;
   await untilNext();
-  const first = { creator: addressOf(creator), reward: "0", deadline: nextMs / 1_000 + 600 };
+  const first = { creator: signerAddress(creator), reward: "0", deadline: nextMs / 1_000 + 600 };
   expect(get("/api/v1/jobs")).toMatchObject([first]);
   register(ann);
   const { fence } = say(ann, "POST /api/v1/jobs/j1/claim").body;

@@ -2,7 +2,7 @@
 import { Client } from "pg";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import type { At } from "../../../../node/src/framework/service.ts";
-import { copyOn } from "../../../../node/src/services/mirror/copy.ts";
+import { copyNextBatch } from "../../../../node/src/services/mirror/copy.ts";
 import { mirrorIn } from "../../../../node/src/services/mirror/index.ts";
 import type { fields } from "../../../../node/src/services/mirror/layout.ts";
 import { createServer, findPostgres, type Server } from "../../../support/postgres.ts";
@@ -38,7 +38,7 @@ const here = (): Here =>
   market.cluster.at(mirrorIn(server.url), "0x", () => Promise.reject(new Error("no chain")));
 
 async function copyAll(client = clients[0], at = here()): Promise<void> {
-  if (client !== undefined) while (await copyOn(client, at));
+  if (client !== undefined) while (await copyNextBatch(client, at));
 }
 
 const select = (what: string) => server.query(`SELECT ${what}`);

@@ -2,7 +2,7 @@ import { hexToBytes } from "@noble/hashes/utils";
 import { expect, test } from "vitest";
 import {
   isHeadWithin,
-  padded,
+  padMessage,
   readRequest,
   readResponse,
   writeRequest,
@@ -83,10 +83,11 @@ test("malformed messages are refused with what was expected", () => {
 });
 
 test("messages are padded to a power of two, up to a limit", () => {
-  const lengths = (own: number, bytesMax = 9_000) => padded(new Uint8Array(own), bytesMax).length;
+  const lengths = (own: number, bytesMax = 9_000) =>
+    padMessage(new Uint8Array(own), bytesMax).length;
   expect([1, 1_024, 1_025, 4_097].map((own) => lengths(own))).toEqual([1_024, 1_024, 2_048, 8_192]);
   expect([8_193, 9_000, 9_001].map((own) => lengths(own))).toEqual([9_000, 9_000, 9_001]);
-  expect(readRequest(padded(writeRequest(readRequest(example)), 9_000))).toEqual(
+  expect(readRequest(padMessage(writeRequest(readRequest(example)), 9_000))).toEqual(
     readRequest(example),
   );
 });

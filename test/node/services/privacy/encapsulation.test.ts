@@ -7,12 +7,12 @@ import {
 } from "../../../../node/src/services/hpke.ts";
 import { readRequest, readResponse } from "../../../../node/src/services/privacy/binaryHttp.ts";
 import {
-  listOfKeys,
   openRequest,
   openResponse,
   readKeyConfig,
   sealRequest,
   writeKeyConfig,
+  writeKeyList,
 } from "../../../../node/src/services/privacy/encapsulation.ts";
 
 /** RFC 9458, appendix A: the gateway's key, its configuration, and one exchange. */
@@ -72,7 +72,7 @@ test("a key configuration survives a round trip, and unsupported ones are refuse
   const key = { id: 255, publicKey: (await generateKeyPair()).publicKey };
   const written = writeKeyConfig(key);
   expect(readKeyConfig(written)).toEqual(key);
-  expect(listOfKeys([key, key])).toEqual(
+  expect(writeKeyList([key, key])).toEqual(
     Uint8Array.of(0, written.length, ...written, 0, written.length, ...written),
   );
   const expected = /expected X25519, HKDF-SHA256 and AES-128-GCM/;

@@ -1,6 +1,6 @@
 import { hexToBytes } from "@noble/hashes/utils";
 import { expect, test } from "vitest";
-import { signerOfText } from "../../../../node/src/chain/signed/signatures.ts";
+import { recoverTextSigner } from "../../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../../node/src/framework/memberWord.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
 import {
@@ -127,7 +127,7 @@ test("members sign their keys and attach a quote", async () => {
   const { chainId, contract } = inMemory([]).cluster;
   for (const { member, config, signature, quote } of keys) {
     const word = keyStatementText({ chainId, contract, member, config });
-    expect(signerOfText(memberWord("privacy", word), signature)).toBe(member);
+    expect(recoverTextSigner(memberWord("privacy", word), signature)).toBe(member);
     expect(quote).toBe(Buffer.from(word).toString("hex"));
     const own = await a.app.request(`/api/v1/privacy/keys/${member}`);
     expect(own.headers.get("content-type")).toBe(mediaTypes.keys);

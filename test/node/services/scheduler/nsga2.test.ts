@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { dominates, evolve, type Judged } from "../../../../node/src/services/scheduler/nsga2.ts";
+import { dominates, evolve, type Fitness } from "../../../../node/src/services/scheduler/nsga2.ts";
 
 const drawing = (...draws: readonly number[]) => {
   let next = 0;
@@ -14,9 +14,9 @@ function schaffer(evaluationsMax: number) {
   const random = drawing(...Array.from({ length: 9_973 }, (_, n) => (n * 0.618033988749895) % 1));
   const front = evolve<number>({
     seeds: [-100, 90],
-    judge(x) {
+    evaluate(x) {
       judged.push(x);
-      return { genes: x, failings: [], merits: [-(x ** 2), -((x - 2) ** 2)] };
+      return { genes: x, violations: [], merits: [-(x ** 2), -((x - 2) ** 2)] };
     },
     breed: (mother, father) => (mother + father) / 2 + (random() - 0.5) * 4,
     random,
@@ -43,10 +43,13 @@ test("the search respects its evaluation limit, but always evaluates the seeds",
 });
 
 test("fewer violations dominate, and the first kind of violation counts most", () => {
-  const failing = (...failings: readonly number[]): Judged => ({ failings, merits: [0] });
+  const failing = (...failings: readonly number[]): Fitness => ({
+    violations: failings,
+    merits: [0],
+  });
   expect(dominates(failing(0, 9), failing(1, 0))).toBe(true);
   expect(dominates(failing(1, 0), failing(0, 9))).toBe(false);
-  expect(dominates({ failings: [0], merits: [0] }, { failings: [1], merits: [5] })).toBe(true);
+  expect(dominates({ violations: [0], merits: [0] }, { violations: [1], merits: [5] })).toBe(true);
 });
 
 const point = fc.record({
@@ -58,9 +61,9 @@ const points = fc.array(point, { minLength: 1, maxLength: 30 });
 test("the front without a search consists of the non-dominated seeds", () => {
   fc.assert(
     fc.property(points, (points) => {
-      const front = evolve<Judged>({
+      const front = evolve<Fitness>({
         seeds: points,
-        judge: (genes) => ({ ...genes, genes }),
+        evaluate: (genes) => ({ ...genes, genes }),
         breed: (mother) => mother,
         random: drawing(0),
         populationSize: 3,
@@ -81,7 +84,7 @@ test("a seed that was crowded out still excludes the solutions that it dominates
   const children = [left, left, left, "4,9", left, left, "9,-1", left, left];
   const front = evolve<string>({
     seeds: [left, right, middle, crowded],
-    judge: (genes) => ({ genes, failings: [], merits: genes.split(",").map(Number) }),
+    evaluate: (genes) => ({ genes, violations: [], merits: genes.split(",").map(Number) }),
     breed: () => children.shift() ?? left,
     random: drawing(0),
     populationSize: 3,

@@ -6,7 +6,7 @@ import {
   plan,
   type Strategy,
 } from "../../../../node/src/services/scheduler/plan.ts";
-import { meritsOf } from "../../../../node/src/services/scheduler/score.ts";
+import { createMeritCalculator } from "../../../../node/src/services/scheduler/score.ts";
 import type { Job, Worker } from "../../../../node/src/services/scheduler/types.ts";
 
 const worker = (address: string, its: Partial<Worker> = {}): Worker => ({
@@ -310,7 +310,7 @@ test("pareto is never worse than the trust or cost strategy in both trust and co
   const sameRank = jobs.map((all) => all.map((each) => ({ ...each, priority: 0 })));
   fc.assert(
     fc.property(workers, sameRank, options, (workers, jobs, { seed }) => {
-      const merits = meritsOf(workers);
+      const merits = createMeritCalculator(workers);
       const measured = (made: Plan) => {
         const its = workers.flatMap((worker) =>
           made.assignments.flatMap((each) =>

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Happening, Job } from "../../../../node/src/services/jobs/schema.ts";
+import type { HistoryEntry, Job } from "../../../../node/src/services/jobs/schema.ts";
 import type { Plan } from "../../../../node/src/services/scheduler/plan.ts";
 import { ann, annsAddress, bob, bobsAddress, createMarket, type Market } from "../jobs/market.ts";
 
@@ -28,7 +28,7 @@ test("pareto places jobs once an operator chooses it, and their history says why
   market.cluster.killLeader();
   await market.cluster.advance(1_000);
   expect(workers()).toEqual([bobsAddress, annsAddress]);
-  const offer = (market.get("/api/v1/jobs/j1/events") as Happening[]).at(-1);
+  const offer = (market.get("/api/v1/jobs/j1/events") as HistoryEntry[]).at(-1);
   expect(offer?.reason).toMatch(/^pareto: .* speed 0\.5, room 0, trust 0\.\d+, price 0\.5$/);
 });
 

@@ -36,7 +36,7 @@ const ask = (data: Keyspace, asked: Partial<typeof rangeRequest.empty>) =>
     create(rangeRequest, { key: toBytes("k"), range_end: toBytes("l"), ...asked }),
   );
 
-test("the first few in an order are those of all in that order", () => {
+test("a sorted range with a limit returns the first keys of the full sorted range", () => {
   const values = fc.array(fc.constantFrom("", "a", "b", "c", "\xff"), { maxLength: 40 });
   const orders = fc.constantFrom("NONE", "ASCEND", "DESCEND");
   const targets = fc.constantFrom("KEY", "VALUE", "MOD");
@@ -66,7 +66,7 @@ function stepsOf(steps: Steps<unknown>): number {
   for (let count = 1; ; count += 1) if (steps.next().done === true) return count;
 }
 
-test("to find the first few of many takes steps, and no more of them than there are keys for", () => {
+test("a sorted range with a small limit takes steps in proportion to the number of keys", () => {
   // The worst order: each key comes before all those found so far.
   const values = Array.from({ length: 20_000 }, (_, at) => String(99_999 - at));
   const data = spaceOf(values);
@@ -75,7 +75,7 @@ test("to find the first few of many takes steps, and no more of them than there 
   expect(stepsOf(ask(data, { sort_target: "VALUE" }))).toBeGreaterThan(100);
 });
 
-test("keys may change between two steps: those of the revision are told", () => {
+test("a range returns the keys of its revision, even if they change between steps", () => {
   const data = spaceOf(Array.from({ length: 3_000 }, () => "old"));
   const steps = ask(data, {});
   steps.next();
@@ -88,7 +88,7 @@ test("keys may change between two steps: those of the revision are told", () => 
   expect(new Set(kvs.map(({ value }) => value))).toEqual(new Set(["old"]));
 });
 
-test("an answer beyond 2,000 MiB is refused, and can be read a part at a time", () => {
+test("a response over 2,000 MiB is refused, and can be read in pages", () => {
   // All keys share one text, so this takes little memory.
   const data = spaceOf(Array<string>(2_001).fill("x".repeat(1_048_576)));
   const reading = { data, revision: data.revision, compacted: 0 };
@@ -120,7 +120,7 @@ test("a page and a count take a few steps however many keys follow, also at an o
 test.each([
   ["kept", 2, "is damaged"],
   ["compacted meanwhile", 3, "required revision has been compacted"],
-])("a range whose value cannot be read says why, if its revision is %s", (_, compacted, why) => {
+])("a range whose value cannot be read reports why, if its revision is %s", (_, compacted, why) => {
   const reader: ValueReader = {
     read: ({ modRevision }) => {
       throw new ValueUnavailableError(modRevision);

@@ -34,24 +34,27 @@ function transactionWith(...success: readonly Partial<ValueOf<typeof requestOp>>
   return encodeText(txnRequest, create(txnRequest, { success: operations }));
 }
 
-test.each(lengths)("a value of %d bytes goes as in a transaction, and comes back", (length) => {
-  const request = create(putRequest, { key, value: toBytes("\xff".repeat(length)) });
-  const put = encodeText(putRequest, request);
-  const transaction = transactionWith({ request_put: request });
-  expect(wrapPut(put)).toBe(transaction);
-  expect(unwrapPut(transaction)).toBe(put);
+test.each(lengths)(
+  "a put of %d bytes is encoded like a transaction, and survives a round trip",
+  (length) => {
+    const request = create(putRequest, { key, value: toBytes("\xff".repeat(length)) });
+    const put = encodeText(putRequest, request);
+    const transaction = transactionWith({ request_put: request });
+    expect(wrapPut(put)).toBe(transaction);
+    expect(unwrapPut(transaction)).toBe(put);
 
-  const own = create(header, { revision: 300 + length });
-  const prev_kv = create(keyValue, { key, value: request.value });
-  const response_put = create(putResponse, { header: own, prev_kv });
-  const responses = [create(responseOp, { response_put })];
-  const whole = create(txnResponse, { header: own, succeeded: true, responses });
-  const answer = encodeText(putResponse, response_put);
-  expect(wrapPutResponse(answer)).toBe(encodeText(txnResponse, whole));
-  expect(unwrapPutResponse(wrapPutResponse(answer))).toBe(answer);
-});
+    const own = create(header, { revision: 300 + length });
+    const prev_kv = create(keyValue, { key, value: request.value });
+    const response_put = create(putResponse, { header: own, prev_kv });
+    const responses = [create(responseOp, { response_put })];
+    const whole = create(txnResponse, { header: own, succeeded: true, responses });
+    const answer = encodeText(putResponse, response_put);
+    expect(wrapPutResponse(answer)).toBe(encodeText(txnResponse, whole));
+    expect(unwrapPutResponse(wrapPutResponse(answer))).toBe(answer);
+  },
+);
 
-test("a transaction of anything else is not taken for a put", () => {
+test("any other transaction is not mistaken for a single put", () => {
   const request_put = create(putRequest, { key });
   const request_delete_range = create(deleteRangeRequest, { key });
   expect(unwrapPut("")).toBeNull();
@@ -63,7 +66,7 @@ test("a transaction of anything else is not taken for a put", () => {
   );
 });
 
-test("a put alone does what it does beside another operation", () => {
+test("a single put has the same effect as a put beside another operation", () => {
   const options = { ...storeOptions, makeSalt: () => toBytes("salt".repeat(4)) };
   const machines = [createStateMachine(options), createStateMachine(options)];
   const request_put = create(putRequest, { key, value: toBytes("value"), prev_kv: true });

@@ -53,7 +53,7 @@ function putOnLease(rights: Rights): number {
   return looks;
 }
 
-test("puts on a lease do not each go through all of its keys", () => {
+test("puts on a lease do not each check all of its keys", () => {
   expect(putOnLease(allRights)).toBe(0);
   const asked: string[] = [];
   const allowed = () => undefined;
@@ -62,7 +62,7 @@ test("puts on a lease do not each go through all of its keys", () => {
   expect(asked.length).toBeLessThan(keysThere);
 });
 
-test("who may not write a key of a lease may put none on it", () => {
+test("a caller who may not write one key of a lease cannot attach keys to it", () => {
   const requireWrite: Rights["requireWrite"] = ({ from, to }) => {
     const forbidden = "k42";
     if (from <= forbidden && (to === null || to > forbidden)) {

@@ -19,19 +19,19 @@ const putOf = (length: number) =>
     request_put: create(putRequest, { key: toBytes("k"), value: toBytes("v".repeat(length)) }),
   });
 
-test("a message within another has its length before it", () => {
+test("a nested message is prefixed by its length", () => {
   const bytes = encode(requestOp, putOf(2));
   expect([...bytes]).toEqual([0x12, 7, 0x0a, 1, 0x6b, 0x12, 2, 0x76, 0x76]);
 });
 
-test("messages within others are read back whatever room their lengths take", () => {
+test("nested messages survive a round trip, for any size of the length prefix", () => {
   for (const length of [0, 100, 118, 119, 120, 121, 122, 123, 16_370, 16_376, 16_380, 2_097_150]) {
     const txn = create(txnRequest, { success: [putOf(length), putOf(1)] });
     expect(decode(txnRequest, encode(txnRequest, txn))).toEqual(txn);
   }
 });
 
-test("in steps, a message has the same bytes", () => {
+test("encoding in steps gives the same bytes", () => {
   const kvs = Array.from({ length: 2_000 }, (_, at) =>
     create(keyValue, { key: toBytes(`k${at}`), value: toBytes("v".repeat(at % 200)) }),
   );
@@ -53,7 +53,7 @@ test("in steps, a message has the same bytes", () => {
   }
 });
 
-test("any 64 bits are read back, with their sign where they have one", () => {
+test("64-bit integers survive a round trip, signed and unsigned", () => {
   fc.assert(
     fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (bits) => {
       const signed = create(keyValue, { lease: BigInt.asIntN(64, bits) });
@@ -65,7 +65,7 @@ test("any 64 bits are read back, with their sign where they have one", () => {
   );
 });
 
-test("messages share no list that one of them could change", () => {
+test("messages share no mutable list", () => {
   const [first, second] = [create(txnRequest, {}), create(txnRequest, {})];
   const read = decode(txnRequest, encode(txnRequest, create(txnRequest, { success: [putOf(1)] })));
   expect(read.success).toHaveLength(1);

@@ -45,7 +45,7 @@ test("the check after a start repairs a value that no client has read", async ()
   await expect.poll(() => readFileSync(place.path).equals(intact)).toBe(true);
 });
 
-test("damage that a read finds has the other values checked too", async () => {
+test("damage found by a read triggers a check of the other values", async () => {
   const [member, other] = [await openMember(), await openMember()];
   member.followers.push(other.machine);
   member.others.push(other.answer);
@@ -87,7 +87,7 @@ test("a write that needs a lost value changes nothing, and a plain put replaces 
   expect(await member.read("b")).toBe("new");
 });
 
-test("a fetched value that the disk refuses is served, and is still noted for repair", async () => {
+test("a fetched value that cannot be written is served, and stays marked for repair", async () => {
   const { member, other, place } = await startDamaged(({ path }) => {
     rmSync(path);
     mkdirSync(path);

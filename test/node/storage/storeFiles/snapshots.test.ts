@@ -57,7 +57,7 @@ async function fill(member: TestMember, count: number): Promise<void> {
   for (let at = 0; at < count; at += 1) await member.put(`k${at}`, makeValue(`${at}`, 10_000));
 }
 
-test("a snapshot writes no value again, and of the index only what has changed", async () => {
+test("a snapshot rewrites no values, and only the changed part of the index", async () => {
   const member = await openMember();
   await fill(member, 100);
   const first = await member.snapshot();

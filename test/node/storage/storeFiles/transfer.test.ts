@@ -35,7 +35,7 @@ async function expectSameStore(follower: TestMember, leader: TestMember, snapsho
   expect(Buffer.compare(own, leaders)).toBe(0);
 }
 
-test("an interrupted transfer goes on after a restart with its last piece, which may be torn", async () => {
+test("an interrupted transfer resumes after a restart from its last piece, which may be torn", async () => {
   const { leader, snapshot } = await startLeader();
   const first = await openMember();
   expect(await fetch(first, leader, snapshot, 2)).toBeNull();

@@ -38,7 +38,7 @@ function storeAt(pccs: Pccs, directory: string, of = pki) {
 
 const isOf = (name: string) => (path: string) => path.includes(name);
 
-test("collateral is asked for once, for the authority that certified the platform", async () => {
+test("collateral is fetched once, for the authority that certified the platform", async () => {
   const pccs = await startPccs(pki);
   const { usable } = storeAt(pccs, temporaryFolder());
   const [first, second] = await Promise.all([usable(), usable()]);
@@ -51,7 +51,7 @@ test("collateral is asked for once, for the authority that certified the platfor
   ]);
 });
 
-test("each model has its own", async () => {
+test("each model has its own collateral", async () => {
   const pccs = await startPccs(pki);
   const { usable } = storeAt(pccs, temporaryFolder());
   await usable();
@@ -59,7 +59,7 @@ test("each model has its own", async () => {
   expect(pccs.state.asked.filter(isOf("ca=processor"))).toHaveLength(1);
 });
 
-test("what is at hand is used at once when it is old, and news are there the next time", async () => {
+test("old cached collateral is returned at once, and refreshed in the background", async () => {
   const pccs = await startPccs(pki);
   const { usable, clock } = storeAt(pccs, temporaryFolder());
   const first = await usable();
@@ -70,7 +70,7 @@ test("what is at hand is used at once when it is old, and news are there the nex
   await expect.poll(present, { timeout: patienceMs }).toContain("OutOfDate");
 });
 
-test("while the PCCS is away, what is at hand is used to its end, and the grace period longer", async () => {
+test("cached collateral is used until the end of its grace period while the PCCS is unreachable", async () => {
   const pccs = await startPccs(pki);
   const { usable, clock, lines } = storeAt(pccs, temporaryFolder());
   const { checked } = await usable();
@@ -99,7 +99,7 @@ test("while the PCCS is away, what is at hand is used to its end, and the grace 
   expect((await usable()).atMs).toBe(clock.dateMs);
 });
 
-test("a PCCS that is away is not asked for each quote", async () => {
+test("an unreachable PCCS is not called for each quote", async () => {
   const pccs = await startPccs(pki);
   pccs.state.faults = ["unavailable"];
   const { usable, clock } = storeAt(pccs, temporaryFolder());
@@ -112,7 +112,7 @@ test("a PCCS that is away is not asked for each quote", async () => {
   expect(pccs.state.asked.length).toBeGreaterThan(asked);
 });
 
-test("another process finds on disk what was fetched, once it cannot be had", async () => {
+test("a new process reads the collateral from disk if it cannot be fetched", async () => {
   const directory = temporaryFolder();
   const pccs = await startPccs(pki);
   const first = await storeAt(pccs, directory).usable();
@@ -121,7 +121,7 @@ test("another process finds on disk what was fetched, once it cannot be had", as
   expect(second.collateral).toEqual(first.collateral);
 });
 
-test("a disk that was tampered with is no use, and no harm", async () => {
+test("tampered collateral on disk is ignored", async () => {
   const directory = temporaryFolder();
   const pccs = await startPccs(pki);
   await storeAt(pccs, directory).usable();
@@ -131,12 +131,14 @@ test("a disk that was tampered with is no use, and no harm", async () => {
   pccs.state.faults = ["not-found"];
   const { usable, lines } = storeAt(pccs, directory);
   expect(await faultOf(usable())).toMatchObject({ code: "quote.unverifiable" });
-  expect(lines).toContainEqual(expect.objectContaining({ sentence: "kept collateral is no use" }));
+  expect(lines).toContainEqual(
+    expect.objectContaining({ sentence: "the collateral on disk is unusable" }),
+  );
   pccs.state.faults = [];
   expect((await storeAt(pccs, directory).usable()).collateral.tcbInfo).toContain("UpToDate");
 });
 
-test("what another root signed is not taken, as if the PCCS were away", async () => {
+test("collateral that another root signed is refused, as if the PCCS were unreachable", async () => {
   const pccs = await startPccs(pki);
   const { usable } = storeAt(pccs, temporaryFolder(), await hierarchy("another"));
   expect(await faultOf(usable())).toEqual({
@@ -145,7 +147,7 @@ test("what another root signed is not taken, as if the PCCS were away", async ()
   });
 });
 
-test("what was issued before what is at hand is not taken in its place", async () => {
+test("older collateral does not replace the cached one", async () => {
   const pccs = await startPccs(pki);
   const { usable, clock } = storeAt(pccs, temporaryFolder());
   const first = await usable();
@@ -160,7 +162,7 @@ test("what was issued before what is at hand is not taken in its place", async (
   expect((await usable()).collateral).toEqual(first.collateral);
 });
 
-test("a PCCS that changes the protocol in place of an answer is asked again", async () => {
+test("a PCCS that responds with 101 Switching Protocols is retried", async () => {
   const headers = { connection: "upgrade", upgrade: "other" };
   const lie = { status: 101, contentType: "text/plain", headers, body: "" };
   let isLying = true;

@@ -2,7 +2,7 @@ import { createServer } from "node:https";
 import { expect, test } from "vitest";
 import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
-import { collateralOf } from "../../../../simulator/src/pccs/collateral.ts";
+import { createCollateralHandler } from "../../../../simulator/src/pccs/collateral.ts";
 import { listenLocally } from "../../../support/servers.ts";
 import { hierarchy, model } from "../development.ts";
 
@@ -10,7 +10,7 @@ const pki = await hierarchy();
 
 /** A service with a self-signed certificate, as the installer of Intel's makes one. */
 async function startOwnPccs(body?: string) {
-  const answer = collateralOf(pki);
+  const answer = createCollateralHandler(pki);
   const { certificate: cert, privateKey } = await createTlsIdentity("pccs.example");
   const key = privateKey.export({ type: "pkcs8", format: "pem" });
   const server = createServer({ cert, key }, async ({ url = "/" }, response) => {
@@ -22,12 +22,12 @@ async function startOwnPccs(body?: string) {
   return { url, certificate: cert, timeoutMs: 60_000 };
 }
 
-test("a service with a self-signed certificate is asked if the certificate is named, whatever host is in it", async () => {
+test("a PCCS with a self-signed certificate is accepted if the certificate is configured, whatever host it names", async () => {
   const collateral = await fetchCollateral(model, await startOwnPccs());
   expect(JSON.parse(collateral.tcbInfo)).toMatchObject({ fmspc: "00DE57AC0000" });
 });
 
-test("a service with a self-signed certificate is refused if none or another is named", async () => {
+test("a PCCS with a self-signed certificate is refused if none or another is configured", async () => {
   const { url, timeoutMs } = await startOwnPccs();
   const { certificate } = await createTlsIdentity("pccs.example");
   for (const named of [null, certificate]) {
@@ -36,8 +36,8 @@ test("a service with a self-signed certificate is refused if none or another is 
   }
 });
 
-test("an answer that is no JSON is not quoted", async () => {
+test("a response that is not JSON is not quoted in the error", async () => {
   await expect(fetchCollateral(model, await startOwnPccs("secret is no key"))).rejects.toThrow(
-    /^an answer is no JSON: expected PCCS_URL to name a PCCS$/,
+    /^a response is not JSON: expected PCCS_URL to name a PCCS$/,
   );
 });

@@ -21,7 +21,7 @@ function open(instance: number): Promise<Enclave> {
   return openEnclave({ endpoint: simulator.sockets[instance], log: recordingLog().log });
 }
 
-test("a node is who its guest agent says", async () => {
+test("a node takes its identity from its guest agent", async () => {
   const enclave = await open(0);
 
   expect(enclave.instanceId).toBe(simulator.instanceIds[0]);
@@ -61,7 +61,7 @@ test("a personal message is signed as wallets sign it", async () => {
   expect(recovered.toLowerCase()).toBe(wallet.address);
 });
 
-test("a quote says what it was asked to say", async () => {
+test("a quote contains the requested report data", async () => {
   const enclave = await open(0);
   const { quote, eventLog } = await enclave.quote(new Uint8Array(64).fill(5));
 
@@ -70,7 +70,7 @@ test("a quote says what it was asked to say", async () => {
   expect(JSON.parse(eventLog)).toBeInstanceOf(Array);
 });
 
-test("a node waits for a guest agent that is away, and says so", async () => {
+test("a node waits for an unreachable guest agent, and reports that it does", async () => {
   const folder = temporaryFolder();
   const { log, lines } = recordingLog();
   const waited: string[] = [];
@@ -107,7 +107,7 @@ async function waitingFor(status: number, body: string): Promise<string> {
   return waited[0] ?? "";
 }
 
-test("an answer that no guest agent would give is not taken for one", async () => {
+test("a malformed response from the guest agent is refused", async () => {
   const odd = JSON.stringify({ tcb_info: "{}", instance_id: "ab", app_id: 7 });
   const waited = await waitingFor(200, odd);
   expect(waited).toContain("instance_id: expected 20 bytes of lower-case hex");
@@ -131,7 +131,7 @@ test.each([
   expect(await waitingFor(status, body)).toBe(`the guest agent did not answer Info: ${told}`);
 });
 
-test("the private key is nowhere in what the adapter hands out or logs", async () => {
+test("the private key appears in nothing that the adapter returns or logs", async () => {
   const { log, lines } = recordingLog();
   const enclave = await openEnclave({ endpoint: simulator.sockets[0], log });
 

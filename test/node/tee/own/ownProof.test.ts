@@ -19,7 +19,7 @@ async function watch(...outcomes: readonly (Error | null)[]) {
   await watchOwnProof({
     prove: () => Promise.resolve(goodEvidence.proof),
     verify,
-    tell: (problem) => {
+    onResult: (problem) => {
       told.push(problem);
       if (told.length === outcomes.length) ending.abort();
     },
@@ -30,7 +30,7 @@ async function watch(...outcomes: readonly (Error | null)[]) {
   return { told, lines: lines.map(({ level, sentence, fields }) => ({ level, sentence, fields })) };
 }
 
-test("a node that the others would refuse says why, once, and goes on trying", async () => {
+test("a node that the others would refuse logs the reason once, and keeps checking", async () => {
   const { told, lines } = await watch(refusal, refusal, null);
   const problem = "refused: the quote's compose hash is c5, expected a listed one";
   expect(told).toEqual([problem, problem, null]);
@@ -40,17 +40,17 @@ test("a node that the others would refuse says why, once, and goes on trying", a
   ]);
 });
 
-test("what cannot be judged now is told apart from a refusal", async () => {
+test("a proof that cannot be verified now is distinguished from a refusal", async () => {
   const { told } = await watch(unverifiable("the PCCS is away"), new Error("no chain"));
   expect(told).toEqual(["not judged: the PCCS is away", "not judged: no chain"]);
 });
 
-test("a node whose lists change later says so then", async () => {
+test("a node logs an error when the contract's lists later refuse it", async () => {
   const { lines } = await watch(null, null, refusal);
   expect(lines.map(({ level }) => level)).toEqual(["info", "error"]);
 });
 
-test("a verification that a stop ends is no problem", async () => {
+test("a verification that is interrupted by a stop reports no problem", async () => {
   const ending = new AbortController();
   const { log, lines } = recordingLog();
   const tell = vi.fn();
@@ -60,7 +60,7 @@ test("a verification that a stop ends is no problem", async () => {
       ending.abort();
       return Promise.reject(new Error("the node is stopping"));
     },
-    tell,
+    onResult: tell,
     log,
     everyMs: 1,
     signal: ending.signal,

@@ -46,7 +46,7 @@ function reportDataIn(quote: string): string {
   return parseQuote(Buffer.from(quote, "hex")).reportData;
 }
 
-test("without a nonce it shows the proof that peers get, with what its report data is made of", async () => {
+test("an attestation without a nonce has the peers' proof and the preimage of its report data", async () => {
   const { prove, present } = presenter();
   const shown = await present(null);
   const proof = await prove();
@@ -67,18 +67,18 @@ test("a nonce is in the second half of a fresh quote's report data, and in no la
   expect((await present(null)).reportData).toBe(before.reportData);
 });
 
-test("collateral is asked for by the model that the quote names", async () => {
+test("collateral is requested for the model that the quote names", async () => {
   await presenter().present(null);
   expect(collateralFor).toHaveBeenCalledOnce();
   expect(collateralFor.mock.calls[0]?.[0]).toMatchObject({ fmspc: expect.any(String) });
 });
 
-test("without collateral the quote is shown all the same", async () => {
+test("the quote is returned even without collateral", async () => {
   collateralFor.mockRejectedValue(unverifiable("the PCCS is away"));
   expect(await presenter().present(null)).toMatchObject({ collateral: null, checkpoints });
 });
 
-test("a defect is not taken for missing collateral", async () => {
+test("an unexpected error is not treated as missing collateral", async () => {
   collateralFor.mockRejectedValue(new TypeError("no such thing"));
   await expect(presenter().present(null)).rejects.toThrow("no such thing");
 });

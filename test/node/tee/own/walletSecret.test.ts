@@ -2,10 +2,10 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync }
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { keyChecks, proveKey, walletKeyOf } from "../../../../node/src/tee/keyProof.ts";
-import { guestAgent } from "../../../../node/src/tee/own/agent.ts";
+import { getWalletDerivation, keyChecks, proveKey } from "../../../../node/src/tee/keyProof.ts";
+import { createGuestAgent } from "../../../../node/src/tee/own/agent.ts";
 import { type Enclave, openEnclave } from "../../../../node/src/tee/own/enclave.ts";
-import { walletOf } from "../../../../node/src/tee/own/wallet.ts";
+import { createWallet } from "../../../../node/src/tee/own/wallet.ts";
 import { readWalletSecret } from "../../../../node/src/tee/own/walletSecret.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { recordingLog } from "../../../support/recorders.ts";
@@ -28,11 +28,11 @@ async function boot(file: string | null): Promise<Enclave> {
 /** The wallet that the other instance gets from its own agent for the first one's instance ID. */
 async function takenByTheOther(): Promise<string> {
   const [victim = ""] = simulator.instanceIds;
-  const { path, purpose } = walletKeyOf(victim, null);
-  const answer = await guestAgent(simulator.sockets[1]).key(path, purpose);
+  const { path, purpose } = getWalletDerivation(victim, null);
+  const answer = await createGuestAgent(simulator.sockets[1]).key(path, purpose);
   // dstack signs it as the victim's, because it checks only the purpose.
   const { proof, kmsRoot } = proveKey(answer, purpose, simulator.appId);
-  const { address: wallet } = walletOf(answer.key);
+  const { address: wallet } = createWallet(answer.key);
   const expected = { wallet, instanceId: victim, appId: simulator.appId, kmsRoot };
   expect(keyChecks(proof, expected).every(({ ok }) => ok)).toBe(true);
   return wallet;
@@ -49,7 +49,7 @@ test("a wallet with a secret is the same after a restart, and another one after 
   expect(later.instanceId).toBe(first.instanceId);
 });
 
-test("who has the app's key, an instance's id and its purpose has not its wallet", async () => {
+test("another instance of the app cannot derive a wallet that has a secret", async () => {
   const { wallet } = await boot(join(temporaryFolder(), "wallet"));
   expect(await takenByTheOther()).not.toBe(wallet.address);
   // Without a secret, this is enough to get the wallet.
@@ -62,7 +62,7 @@ test("a wallet with a secret passes the checks that others pass", async () => {
   expect(checks.filter(({ ok }) => !ok)).toEqual([]);
 });
 
-test("the secret is for its owner's eyes, and told to no log", () => {
+test("the secret's file is readable only by its owner, and the secret is never logged", () => {
   const folder = temporaryFolder();
   const { log, lines } = recordingLog();
   const secret = readWalletSecret(join(folder, "wallet"), log);
@@ -82,19 +82,19 @@ test.each([
   const file = join(temporaryFolder(), "wallet");
   writeFileSync(file, content);
   await expect(boot(file)).rejects.toThrow(
-    "expected 64 lower-case hex digits; bring back the file as it was",
+    "expected 64 lower-case hex digits; restore the original file",
   );
   expect(readFileSync(file, "utf8")).toBe(content);
 });
 
-test("a volume that is not mounted is no reason for another wallet", async () => {
+test("a volume that is not mounted fails the start instead of creating another wallet", async () => {
   const folder = join(temporaryFolder(), "keys");
   await expect(boot(join(folder, "wallet"))).rejects.toThrow(/^ENOENT/);
   mkdirSync(folder);
   await boot(join(folder, "wallet"));
 });
 
-test("all that begin at once end up with one secret", async () => {
+test("processes that start at the same time end up with one secret", async () => {
   const folder = temporaryFolder();
   const [racers, rounds] = [2, 50];
   const secrets = await Promise.all(

@@ -31,7 +31,7 @@ test("the platform, its model and its authority are read from the certificate", 
   expect(chain).toHaveLength(3);
 });
 
-test("the certificates that are passed on are those that were read, whatever stands between", () => {
+test("the certificates that are passed on are exactly those that were parsed", () => {
   const { chainPem, chain } = readPck(parseQuote(quoteOf(pki)));
   expect(chainPem).toBe(chain.map(({ x509 }) => x509.toString()).join(""));
   expect(chainPem).not.toContain("\0");
@@ -45,14 +45,14 @@ test.each([
   expect(readWith((quote) => quote.writeUInt16LE(value, at))).toThrow(reason);
 });
 
-test("a chain that is longer or shorter than said is malformed", () => {
+test("a chain that is longer or shorter than its declared length is malformed", () => {
   const said = (by: number) => (quote: Buffer) =>
     void quote.writeUInt32LE(quote.readUInt32LE(innerLength) + by, innerLength);
   expect(readWith(said(1))).toThrow("certification data should have");
   expect(readWith(said(-1))).toThrow("certification data should have");
 });
 
-test("what is no certificate is malformed", () => {
+test("data that is not a certificate is malformed", () => {
   expect(readWith((quote) => void quote.fill("x", pem))).toThrow("has 0 certificates");
   expect(readWith((quote) => void quote.fill("A", pem + 40, pem + 60))).toThrow("its PCK chain");
 });

@@ -44,7 +44,7 @@ test("zeros after the end are tolerated, anything else is not", () => {
   expect(() => parseQuote(padded)).toThrow("bytes other than zero follow its signature");
 });
 
-test("what is not a version 4 TDX quote is refused by the field that says so", () => {
+test("a quote that is not TDX version 4 is refused, and the error names the field", () => {
   const withByte = (at: number, value: number) => quoteBytes().with(at, value);
 
   expect(() => parseQuote(withByte(0, 5))).toThrow("its version is 5, 4 expected");
@@ -56,7 +56,7 @@ test("what is not a version 4 TDX quote is refused by the field that says so", (
   );
 });
 
-test("a quote cut anywhere is refused, never misread", () => {
+test("a truncated quote is refused, never misread", () => {
   const bytes = quoteBytes();
   for (let length = 0; length < bytes.length; length += 1) {
     expect(() => parseQuote(bytes.slice(0, length))).toThrow(QuoteError);

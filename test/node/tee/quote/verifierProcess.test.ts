@@ -1,12 +1,12 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { SignatureQuestion } from "../../../../node/src/tee/quote/quoteSignatures.ts";
+import type { SignatureRequest } from "../../../../node/src/tee/quote/quoteSignatures.ts";
 import { createVerifierProcess } from "../../../../node/src/tee/quote/verifierProcess.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { patience } from "../../../support/patience.ts";
 
-const question = { quote: "00", root: "00", atSeconds: 0, collateral: {} } as SignatureQuestion;
+const question = { quote: "00", root: "00", atSeconds: 0, collateral: {} } as SignatureRequest;
 
 function processOf(program?: string, limits: { silenceMsMax?: number; idleMs?: number } = {}) {
   const created = createVerifierProcess({
@@ -23,27 +23,27 @@ function written(program: string): string {
   return file;
 }
 
-test("what cannot be a quote is refused in the library's own words", async () => {
+test("bytes that are not a quote are refused with the library's message", async () => {
   expect(await processOf().verify(question)).toEqual({
     kind: "refused",
     reason: "Failed to decode quote",
   });
 });
 
-test("a process that ends early is no yes, and the next question has another", async () => {
+test("a verifier process that exits early fails the request, and the next request starts another", async () => {
   const { verify } = processOf(`process.on("message", () => process.exit(0));`);
   await expect(verify(question)).rejects.toThrow("ended early");
   await expect(verify(question)).rejects.toThrow("ended early");
 });
 
-test("a process that says nothing is given up, with all that wait for it", async () => {
+test("a silent verifier process is killed, and all its pending requests fail", async () => {
   const { verify } = processOf(`process.on("message", () => {});`, { silenceMsMax: 100 });
   const [first, second] = [verify(question), verify(question)];
   await expect(first).rejects.toThrow("said nothing for 100 ms");
   await expect(second).rejects.toThrow("said nothing for 100 ms");
 });
 
-test("a process that gets on is waited for, however long the questions are in line", async () => {
+test("a verifier process that makes progress is not killed, however long requests are queued", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   // The second question is answered only after the third has arrived.
@@ -60,12 +60,12 @@ test("a process that gets on is waited for, however long the questions are in li
   expect(await second).toEqual({ kind: "refused", reason: "slow" });
 });
 
-test("a program that cannot be run is no yes", async () => {
+test("a program that cannot be run fails the request", async () => {
   const { verify } = processOf("this is no program");
   await expect(verify(question)).rejects.toThrow("ended early");
 });
 
-test("it ends when nothing is asked, and another answers later", async () => {
+test("the verifier process exits when idle, and a new one serves the next request", async () => {
   const pid = `process.on("message", ({ id }) =>
     process.send({ id, answer: { kind: "refused", reason: String(process.pid) } }));`;
   const { verify } = processOf(pid, { idleMs: 1 });
@@ -74,7 +74,7 @@ test("it ends when nothing is asked, and another answers later", async () => {
   expect(await verify(question)).not.toEqual(first);
 });
 
-test("it ends with the node, whatever it is at", async () => {
+test("the verifier process ends with the node, even while it is busy", async () => {
   const file = join(temporaryFolder(), "pid");
   const { verify, close } = processOf(`import { writeFileSync } from "node:fs";
     process.on("message", () => {
@@ -100,7 +100,7 @@ async function untilGone(pid: number): Promise<void> {
   await expect.poll(isGone, patience).toBe(true);
 }
 
-test("it is told no environment", async () => {
+test("the verifier process inherits no environment variables", async () => {
   const program = `process.on("message", ({ id }) => {
     const reason = Object.keys(process.env).join();
     process.send({ id, answer: { kind: "refused", reason } });

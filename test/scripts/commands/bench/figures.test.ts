@@ -24,7 +24,7 @@ test("percentiles are by nearest rank", () => {
   expect(percentile([], 0.5)).toBeNaN();
 });
 
-test("runs of one load are combined: medians, the most of all, the sum of failures", () => {
+test("runs of one load combine into medians, the overall maximum, and the sum of failures", () => {
   const runs = [
     measurement({ failed: 1 }),
     measurement({ perSecond: 3_000, latencyMs: { p50: 2, p99: 8, max: 20 }, failed: 2 }),
@@ -38,7 +38,7 @@ test("runs of one load are combined: medians, the most of all, the sum of failur
   });
 });
 
-test("the comparison sets each load against the same load of the other", () => {
+test("the comparison matches each load with the same load of the other subject", () => {
   const report = formatReport({
     measurements: [
       measurement({}),

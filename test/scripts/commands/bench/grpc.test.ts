@@ -31,7 +31,7 @@ async function serve(handle: (stream: ServerHttp2Stream, path: string) => void):
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test("frames and messages are read however their bytes are cut", () => {
+test("frames and messages are parsed however their bytes are split", () => {
   const wire = Buffer.concat([frame(0, 0, 1, message), frame(1, 5, 1, Buffer.alloc(0))]);
   for (let size = 1; size <= wire.length; size++) {
     const [frames, messages]: [Frame[], Buffer[]] = [[], []];
@@ -47,7 +47,7 @@ test("frames and messages are read however their bytes are cut", () => {
   }
 });
 
-test("each connection calls again and again; an answer without a message is a failure", async () => {
+test("each connection calls repeatedly, and a response without a message is a failure", async () => {
   let turn = 0;
   const url = await serve((stream, path) => {
     expect(path).toBe("/etcdserverpb.KV/Txn");

@@ -13,7 +13,7 @@ import { serveHttp } from "../../../support/servers.ts";
 const wire =
   'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}HTTP/1.1 503 Busy\r\nretry-after: 3\r\ncontent-length: 21\r\n\r\n{"code":"overloaded"}';
 
-test("answers are read however their bytes are cut", () => {
+test("responses are parsed however their bytes are split", () => {
   for (let size = 1; size <= wire.length; size++) {
     const answers: HttpResponse[] = [];
     const read = createResponseReader((answer) => answers.push(answer));
@@ -25,7 +25,7 @@ test("answers are read however their bytes are cut", () => {
   }
 });
 
-test("what is no HTTP answer is named", () => {
+test("a malformed HTTP response is reported", () => {
   const read = createResponseReader(() => undefined);
   expect(() => read(Buffer.from("220 mail\r\ncontent-length: 0\r\n\r\n"))).toThrow("status line");
   expect(() =>
@@ -35,7 +35,7 @@ test("what is no HTTP answer is named", () => {
 
 const load = { perSecond: 500, seconds: 0.2, connections: 10, depthMax: 1, timeoutMs: patienceMs };
 
-test("an open loop goes on sending while no answer comes, until all connections wait", async () => {
+test("an open loop keeps sending without responses, until all connections are busy", async () => {
   const url = await serveHttp(() => undefined);
   const result = await runOpenLoop({ ...load, urls: [url], depthMax: 3, timeoutMs: 100 });
   // On a busy machine the loop ends a little late.
@@ -44,7 +44,7 @@ test("an open loop goes on sending while no answer comes, until all connections 
   expect(result.timedOut).toBe(30);
 });
 
-test("an open loop tells refusals from other answers", async () => {
+test("an open loop counts refusals separately from other responses", async () => {
   let turn = 0;
   const body = '{"code":"overloaded"}';
   const url = await serveHttp((_request, response) => {
@@ -72,7 +72,7 @@ test("requests on connections that end are counted as cut off", async () => {
   expect(result.cut).toBeGreaterThan(0);
 });
 
-test("a closed loop leaves nothing to be answered later", async () => {
+test("a closed loop leaves no request in flight", async () => {
   let answered = 0;
   const url = await serveHttp((_request, response) => {
     setImmediate(() => {
@@ -94,7 +94,7 @@ test("a closed loop leaves nothing to be answered later", async () => {
   expect(answered).toBe(afterwards);
 });
 
-test("a probe tells which terms it saw, and how often it was answered", async () => {
+test("a probe reports the terms that it saw, and its number of responses", async () => {
   let term = 7;
   const url = await serveHttp((_request, response) => {
     const body = JSON.stringify({ term });

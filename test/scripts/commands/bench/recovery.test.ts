@@ -11,7 +11,7 @@ import { measureRecovery } from "../../../../scripts/lab/bench/recovery/measure.
 import { openPeerNetwork } from "../../../../scripts/lab/bench/recovery/network.ts";
 import { formatRecovery } from "../../../../scripts/lab/bench/recovery/report.ts";
 import type { BenchSystem } from "../../../../scripts/lab/bench/subject.ts";
-import { ownersAreKnown } from "../../../../scripts/local/network/owner.ts";
+import { canFindSocketOwners } from "../../../../scripts/local/network/owner.ts";
 import { listen } from "../../../../scripts/local/network/peerProxy.ts";
 import { patience } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
@@ -45,7 +45,7 @@ async function subjectOf(...members: readonly RequestListener[]): Promise<BenchS
   };
 }
 
-test("a service is back when one of its members acknowledges, though the struck one hangs", async () => {
+test("a service has recovered once any member acknowledges, even if the failed one hangs", async () => {
   let asked = 0;
   const elects: RequestListener = (request, response) => {
     asked += 1;
@@ -57,7 +57,7 @@ test("a service is back when one of its members acknowledges, though the struck 
   expect(asked).toBeGreaterThan(3);
 });
 
-test("a struck leader that acknowledges a write is an error", async () => {
+test("a failed leader that acknowledges a write is an error", async () => {
   const subject = await subjectOf(acknowledges, refuses, refuses);
   await expect(waitForAcknowledgement(subject, 0)).rejects.toThrow("fake0 acknowledged a write");
 });
@@ -71,7 +71,7 @@ test("the newest write is one that the others acknowledged", async () => {
   expect(await writeNewest(subject, 0)).toBe(7);
 });
 
-test("a member is whole once its own read shows the newest write", async () => {
+test("a member has caught up once its own read shows the newest write", async () => {
   let shown = 4;
   const catchesUp: RequestListener = (_request, response) => {
     shown += 1;
@@ -81,7 +81,7 @@ test("a member is whole once its own read shows the newest write", async () => {
   expect(shown).toBe(7);
 });
 
-test("no write is sent before the strike is done, and the leader is healed once it is replaced", async () => {
+test("no write is sent before the fault is injected, and the leader is healed once it is replaced", async () => {
   const happened: string[] = [];
   const others: RequestListener = (request, response) => {
     if (happened.at(-1) !== "write") happened.push("write");
@@ -107,56 +107,59 @@ test("no write is sent before the strike is done, and the leader is healed once 
   expect(wholeMs).toBeGreaterThan(0);
 });
 
-test("without anything in the path, nothing is cut off", async () => {
+test("a partition fails without a proxy in the path", async () => {
   const partition = faults.find(({ name }) => name === "partition");
   await expect(partition?.inject(await subjectOf(hangs), 0)).rejects.toThrow(
     "there is no proxy between the members of fake",
   );
 });
 
-test.runIf(ownersAreKnown)("who is cut off reaches nobody, the others do", async () => {
-  const received = ["", "", ""];
-  const sockets: Socket[] = [];
-  const members = received.map((_, position) =>
-    createTcpServer((socket) => {
+test.runIf(canFindSocketOwners)(
+  "a partitioned member reaches nobody, and the others still connect",
+  async () => {
+    const received = ["", "", ""];
+    const sockets: Socket[] = [];
+    const members = received.map((_, position) =>
+      createTcpServer((socket) => {
+        sockets.push(socket);
+        socket.on("error", () => undefined);
+        socket.on("data", (bytes: Buffer) => {
+          received[position] += bytes.toString();
+        });
+      }),
+    );
+    const ports = await Promise.all(members.map((member) => listen(member, host)));
+    const network = await openPeerNetwork({
+      names: ["a", "b", "c"],
+      listensAt: (position) => ports[position] ?? 0,
+      // Connections from this process count as a's.
+      processes: () => [
+        { name: "chain", pid: process.ppid },
+        { name: "a", pid: process.pid },
+      ],
+    });
+    onTestFinished(async () => {
+      for (const socket of sockets) socket.destroy();
+      for (const member of members) member.close();
+      await network.close();
+    });
+    const dial = (position: number) => {
+      const socket = connect({ host, port: network.ports[position] ?? 0 });
       sockets.push(socket);
-      socket.on("error", () => undefined);
-      socket.on("data", (bytes: Buffer) => {
-        received[position] += bytes.toString();
-      });
-    }),
-  );
-  const ports = await Promise.all(members.map((member) => listen(member, host)));
-  const network = await openPeerNetwork({
-    names: ["a", "b", "c"],
-    listensAt: (position) => ports[position] ?? 0,
-    // Connections from this process count as a's.
-    processes: () => [
-      { name: "chain", pid: process.ppid },
-      { name: "a", pid: process.pid },
-    ],
-  });
-  onTestFinished(async () => {
-    for (const socket of sockets) socket.destroy();
-    for (const member of members) member.close();
-    await network.close();
-  });
-  const dial = (position: number) => {
-    const socket = connect({ host, port: network.ports[position] ?? 0 });
-    sockets.push(socket);
-    return socket;
-  };
-  const [toB, toC] = [dial(1), dial(2)];
-  network.isolate(1);
-  toB.write("held back");
-  toC.write("passes");
-  await vi.waitFor(() => expect(received[2]).toBe("passes"), patience);
-  expect(received[1]).toBe("");
-  network.heal();
-  await vi.waitFor(() => expect(received[1]).toBe("held back"), patience);
-});
+      return socket;
+    };
+    const [toB, toC] = [dial(1), dial(2)];
+    network.isolate(1);
+    toB.write("held back");
+    toC.write("passes");
+    await vi.waitFor(() => expect(received[2]).toBe("passes"), patience);
+    expect(received[1]).toBe("");
+    network.heal();
+    await vi.waitFor(() => expect(received[1]).toBe("held back"), patience);
+  },
+);
 
-test("the report has the least, the median and the most of each fault, and the ratio of medians", () => {
+test("the report has each fault's minimum, median and maximum, and the ratio of medians", () => {
   const of = (subject: string, ...unavailable: readonly number[]) => ({
     fault: "pause",
     subject,

@@ -31,14 +31,14 @@ test("--dry-run prints the schedule of a seed and starts nothing", async () => {
   );
 });
 
-test("a schedule for containers has no fault that they cannot bring about", async () => {
+test("a schedule for containers omits faults that they do not support", async () => {
   const { code, output } = await chaos("--docker", "--dry-run", "--faults", "isolate,lossy-links");
   expect(code).toBe(0);
   expect(output).toContain(" isolate ");
   expect(output).not.toContain("lossy-links");
 });
 
-test("faults of which none is possible with containers are refused with exit code 2", async () => {
+test("--docker with only unsupported faults exits with code 2", async () => {
   const { code, complaint } = await chaos("--docker", "--faults", "slow-links,resets");
   expect(code).toBe(2);
   expect(complaint).toMatch(

@@ -1,10 +1,10 @@
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
 import { startDeploymentClient } from "../../../../scripts/lab/chaos/clients/deploymentClient.ts";
-import type { SubjectNode, Workloads } from "../../../../scripts/lab/subject.ts";
+import type { NodeUnderTest, Workloads } from "../../../../scripts/lab/subject.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
-test("a removal whose answer got lost was taken all the same, once nothing is left", async () => {
+test("a removal whose response was lost counts as done once nothing is left", async () => {
   const containers = ["a", "b"];
   const server = createServer((request, answer) => {
     request.resume();
@@ -26,7 +26,7 @@ test("a removal whose answer got lost was taken all the same, once nothing is le
   };
   const ending = new AbortController();
   const client = startDeploymentClient({
-    nodes: [{ url: `http://127.0.0.1:${port}` } as SubjectNode],
+    nodes: [{ url: `http://127.0.0.1:${port}` } as NodeUnderTest],
     workloads: workloads as Workloads,
     nowNs: () => 0,
     signal: ending.signal,

@@ -14,7 +14,7 @@ test("the same seed draws the same schedule, another seed another", () => {
   expect(shownOf(7)).not.toEqual(shownOf(8));
 });
 
-test("faults come one after the other, with calm at both ends", () => {
+test("faults do not overlap, and the run starts and ends without one", () => {
   for (const seed of [1, 2, 3]) {
     const schedule = drawSchedule({ ...options, seed });
     const starts = schedule.map(({ atMs }) => atMs);
@@ -26,7 +26,7 @@ test("faults come one after the other, with calm at both ends", () => {
   }
 });
 
-test("no fault comes twice before every other came once", () => {
+test("no fault repeats before every other one has run", () => {
   const names = drawSchedule({ ...options, durationMs: 600_000, seed: 5 }).map(
     ({ fault }) => fault.name,
   );
@@ -42,7 +42,7 @@ test("a fault that needs more nodes than there are is left out", () => {
   expect(namesWith(5)).toContain("split");
 });
 
-test("each fault once, at its shortest", () => {
+test("--each schedules every fault once, at its shortest duration", () => {
   const schedule = drawSchedule({ ...options, nodeCount: 5, each: true, seed: 9 });
   expect(schedule.map(({ fault }) => fault.name).sort()).toEqual(
     allFaults.map(({ name }) => name).sort(),
@@ -50,7 +50,7 @@ test("each fault once, at its shortest", () => {
   for (const { fault, holdMs } of schedule) expect(holdMs).toBe(fault.holdMs[0]);
 });
 
-test("a long fault has no place in a short run", () => {
+test("a short run omits long faults", () => {
   const namesIn = (durationMs: number) =>
     drawSchedule({ ...options, durationMs, seed: 1 }).map(({ fault }) => fault.name);
   expect(namesIn(60_000)).not.toContain("blocks-12s");

@@ -10,7 +10,7 @@ const gateway = ["--gateway", "gate.example"];
 const first = ["--kms", kms, "--release", "1.0.0", ...gateway, "RPC_URLS=https://a.example"];
 const device = (digits: string) => digits.repeat(32);
 
-test("what was said once need not be said again, and adds up", () => {
+test("options are remembered between runs, and accumulate", () => {
   const before = chooseDeployment(null, optionsOf(...first, "--device", device("d1")), 1);
   expect(before).toMatchObject({ kms: kms.toLowerCase(), members: { node1: null, node3: null } });
   const after = chooseDeployment(
@@ -49,7 +49,7 @@ test.each<readonly [args: readonly string[], problem: RegExp]>([
   expect(() => chooseDeployment(null, optionsOf(...args), 1)).toThrow(problem);
 });
 
-test("who is removed is asked to leave, and leaves its number unused", () => {
+test("a removed member is asked to leave, and its number is not reused", () => {
   const wallet = `0x${"a2".repeat(20)}` as const;
   const before = {
     ...chooseDeployment(null, optionsOf(...first), 1),
@@ -64,7 +64,7 @@ test("who is removed is asked to leave, and leaves its number unused", () => {
   expect(() => chooseDeployment(before, all, 1)).toThrow(/the last member cannot be removed/);
 });
 
-test("tokens that vote are given to one account, once", () => {
+test("voting tokens are given to one account, once", () => {
   const [founder, other] = [`0x${"f0".repeat(20)}`, `0x${"f1".repeat(20)}`];
   const before = chooseDeployment(null, optionsOf(...first), 1);
   expect(before.founder).toBeNull();

@@ -1,7 +1,7 @@
 /** After an update of the project, contracts are still found at the addresses of the version that created them. */
 import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { type Endpoint, rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { type Build, releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { findContracts } from "../../../../scripts/contracts/contracts.ts";
 import { deploymentBookCreation, developer } from "../../../../scripts/contracts/deploymentBook.ts";
@@ -46,7 +46,7 @@ let anvil: Anvil;
 let rpc: Endpoint;
 beforeAll(async () => {
   anvil = await startAnvil();
-  rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
 });
 afterAll(() => anvil?.stop());
 
@@ -66,7 +66,7 @@ async function create(creations: readonly Creation[]): Promise<void> {
 }
 
 test.for(releasedBuilds().map((build, at) => [at, build] as const))(
-  "what release %i created is found, and not created again",
+  "contracts created by release %i are found, and not created again",
   async ([, build]) => {
     const deployment = deploymentOf(Hex.random(20));
     const { contract, founder } = deployment;
@@ -83,7 +83,7 @@ test.for(releasedBuilds().map((build, at) => [at, build] as const))(
   },
 );
 
-test("what was noted is used, whichever version created it", async () => {
+test("recorded contracts are used, whichever version created them", async () => {
   const deployment = deploymentOf(Hex.random(20));
   const [released] = releasedBuilds() as [Build];
   // From a version that is no longer known.
@@ -98,7 +98,7 @@ test("what was noted is used, whichever version created it", async () => {
   expect(await missingContracts(rpc, located)).toEqual([]);
 });
 
-test("what was noted and never created is created by the present version", async () => {
+test("recorded contracts that were never created are created by the current version", async () => {
   const deployment = { ...deploymentOf(Hex.random(20)), founder: null };
   const { contract } = deployment;
   const nowhere = { receiptVerifier: Hex.random(20), jobBook: Hex.random(20) };

@@ -2,7 +2,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { lockDirectory } from "../../../../node/src/storage/lock.ts";
 import { main } from "../../../../scripts/commands/deploy/main.ts";
 import { main as governanceCommand } from "../../../../scripts/commands/governance/main.ts";
@@ -12,7 +12,7 @@ import { startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { patienceMs } from "../../../support/patience.ts";
 
-test("a folder is deployed by one at a time", async () => {
+test("only one deploy at a time can use a folder", async () => {
   const dir = temporaryFolder();
   const lock = lockDirectory(dir);
   const deploy = () => main(["--rpc", "http://127.0.0.1:1", "--dir", dir]);
@@ -21,14 +21,14 @@ test("a folder is deployed by one at a time", async () => {
   await expect(deploy()).rejects.toThrow(/ECONNREFUSED/);
 });
 
-test("a deployment that came to nothing leaves no folder behind", async () => {
+test("a deploy that fails early leaves no folder behind", async () => {
   const parent = temporaryFolder();
   const deploy = main(["--rpc", "http://127.0.0.1:1", "--dir", join(parent, "new", "one")]);
   await expect(deploy).rejects.toThrow(/ECONNREFUSED/);
   expect(await readdir(parent)).toEqual([]);
 });
 
-test("a rehearsal on one's own chain leaves it there, and says how its votes come to own it", async () => {
+test("a rehearsal with --rpc leaves that chain running, and explains how governance takes ownership", async () => {
   const dir = temporaryFolder();
   const anvil = await startAnvil();
   onTestFinished(() => anvil.stop());
@@ -57,7 +57,7 @@ test("a rehearsal on one's own chain leaves it there, and says how its votes com
 
   // Replaces a vote by its effect.
   const { timelock } = await readGovernanceAddresses(
-    rpcEndpoint(anvil.url, 0, patienceMs),
+    createRpcEndpoint(anvil.url, 0, patienceMs),
     governance,
   );
   await anvil.rpc("anvil_impersonateAccount", [timelock]);

@@ -1,6 +1,6 @@
 /** Finds the contract of a folder: always its own, whatever else its account does. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
 import { resolveOptions } from "../../../../scripts/commands/deploy/resolveOptions.ts";
 import {
@@ -35,7 +35,7 @@ async function settled(dir: string, by: Address | null, ...args: readonly string
     await recordPlaceholderRelease(dir, "1.0.0"),
   ];
   const options = parseDeployOptions([...places, ...args]);
-  return await resolveOptions(rpcEndpoint(anvil.url, 0, patienceMs), options, by);
+  return await resolveOptions(createRpcEndpoint(anvil.url, 0, patienceMs), options, by);
 }
 
 const decisions = ["--release", "1.0.0", "--gateway", "gate.example"];
@@ -49,7 +49,7 @@ async function begun(...args: readonly string[]): Promise<[dir: string, deployme
   return [dir, deployment];
 }
 
-test("the owner that was named once stays, and the address with it, whoever pays", async () => {
+test("the owner and the contract's address stay fixed, whoever pays", async () => {
   const [dir, { contract }] = await begun("--owner", multisig);
   const again = await settled(dir, walletOf("a2"));
   expect(again).toMatchObject({ isDeployed: false, deployment: { contract } });
@@ -58,12 +58,12 @@ test("the owner that was named once stays, and the address with it, whoever pays
   await expect(settled(temporaryFolder(), null, ...first())).rejects.toThrow(/expected --owner/);
 });
 
-test("two folders of one account never mean one contract", async () => {
+test("two folders of one account get different contracts", async () => {
   const [[, one], [, other]] = [await begun(), await begun()];
   expect(one.contract).not.toBe(other.contract);
 });
 
-test("a contract that was there is not created again where an endpoint does not show it", async () => {
+test("a deployed contract is not recreated if an endpoint does not show it", async () => {
   const [dir, { creation: _, ...deployment }] = await begun();
   await writeDeployment(dir, deployment);
   await expect(settled(dir, payer)).rejects.toThrow(/shows no contract at 0x\w+, where it was/);

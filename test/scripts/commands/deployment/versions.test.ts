@@ -19,7 +19,7 @@ async function afterUpdate(): Promise<Pick<Cluster, "call">> {
   return { call } as Pick<Cluster, "call">;
 }
 
-test("each version is listed with its changes, of which the number of replicas is none", async () => {
+test("each version is listed with its changes, excluding the replica count", async () => {
   const { text } = await showVersions(await afterUpdate(), "web");
   expect(text.split("\n").slice(1)).toEqual([
     expect.stringMatching(/^2, runs now /),

@@ -1,10 +1,14 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseFaultOptions } from "../../../../scripts/commands/fault/cli.ts";
-import type { Action, LeverAct, Target } from "../../../../scripts/lab/faults/action.ts";
+import type {
+  EnvironmentFault,
+  FaultAction,
+  Target,
+} from "../../../../scripts/lab/faults/action.ts";
 
 const actionOf = (line: string) => parseFaultOptions(line.split(" ")).action;
 
-function lever(act: LeverAct, ...targets: readonly Target[]): Action {
+function lever(act: EnvironmentFault, ...targets: readonly Target[]): FaultAction {
   return { kind: "lever", act, targets };
 }
 
@@ -44,7 +48,7 @@ test.for([
   expect(actionOf(line)).toEqual(action);
 });
 
-test("options stand before or after the command", () => {
+test("options may come before or after the subcommand", () => {
   const defaults = { dataDir: ".cluster", wait: true, timeout: 60 };
   expect(parseFaultOptions(["heal"])).toMatchObject(defaults);
   const chosen = { dataDir: "elsewhere", wait: false, timeout: 5 };
@@ -53,7 +57,7 @@ test("options stand before or after the command", () => {
   expect(parseFaultOptions(["kill", "1", ...options])).toMatchObject(chosen);
 });
 
-test("a cluster is the one of a data directory, or a compose project's", () => {
+test("a cluster is selected by its data directory or its Compose project", () => {
   const { dataDirIsDefault, project } = parseFaultOptions(["heal"]);
   expect({ dataDirIsDefault, project }).toEqual({ dataDirIsDefault: true, project: null });
   expect(parseFaultOptions(["heal", "--data-dir", ".cluster"]).dataDirIsDefault).toBe(false);
@@ -82,7 +86,7 @@ test.for([
   expect(() => actionOf(line)).toThrow(expected);
 });
 
-test("a command that lacks one of its own shows which there are", () => {
+test("a missing subcommand lists the available ones", () => {
   const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   onTestFinished(() => stderr.mockRestore());
   expect(() => actionOf("chain")).toThrow("expected one of these commands");

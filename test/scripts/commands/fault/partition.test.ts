@@ -1,21 +1,21 @@
 import { expect, test } from "vitest";
 import type { Breakable } from "../../../../scripts/lab/faultInjector.ts";
 import type { Target } from "../../../../scripts/lab/faults/action.ts";
-import { carryOut } from "../../../../scripts/lab/faults/carryOut.ts";
-import type { LeverRequest } from "../../../../scripts/local/control/words.ts";
+import { executeFault } from "../../../../scripts/lab/faults/carryOut.ts";
+import type { EnvironmentFaultRequest } from "../../../../scripts/local/control/words.ts";
 import { wellObservation } from "./observations.ts";
 
 async function cut(targets: readonly Target[], from?: readonly Target[], oneWay = false) {
-  const pulled: LeverRequest[] = [];
+  const pulled: EnvironmentFaultRequest[] = [];
   const cluster = {
-    pull(request: LeverRequest) {
+    pull(request: EnvironmentFaultRequest) {
       pulled.push(request);
       return Promise.resolve();
     },
   } as Partial<Breakable> as Breakable;
   const act = { kind: "partition", oneWay, from } as const;
   const scene = { cluster, before: wellObservation, say: () => undefined };
-  const expected = await carryOut({ kind: "lever", act, targets }, scene);
+  const expected = await executeFault({ kind: "lever", act, targets }, scene);
   return { pulled, expected };
 }
 
@@ -24,7 +24,7 @@ test("a partition leaves nodes on both sides", async () => {
   expect((await cut([1], [3])).pulled).toMatchObject([{ numbers: [1], from: [3] }]);
 });
 
-test("the majority has to serve without a leader that hears nobody", async () => {
+test("the majority is expected to serve if the leader can receive nothing", async () => {
   const { expected } = await cut([2, 3], [1], true);
   expect(expected).toMatchObject({ sides: [[2, 3]], doubtful: [] });
 });

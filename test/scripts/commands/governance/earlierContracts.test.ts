@@ -6,7 +6,7 @@ import * as AbiConstructor from "ox/AbiConstructor";
 import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
-import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
 import { releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { developer } from "../../../../scripts/contracts/deploymentBook.ts";
@@ -41,7 +41,7 @@ let jobBook: string;
 
 beforeAll(async () => {
   anvil = await startAnvil();
-  const outbox = await openOutbox(rpcEndpoint(anvil.url, 0, patienceMs), developer);
+  const outbox = await openOutbox(createRpcEndpoint(anvil.url, 0, patienceMs), developer);
   const [build] = releasedBuilds();
   if (build === undefined) throw new Error("no release's build is kept");
   const [token, votes] = governanceCreations(somebody, developer, pace, build);
@@ -67,7 +67,7 @@ async function pass(seconds: number): Promise<void> {
   await anvil.rpc("evm_mine");
 }
 
-test("what its votes carried can be done a year later", async () => {
+test("a passed proposal of the legacy governor can be executed a year later", async () => {
   const { id } = (await act("propose", "SUSPECT_AFTER_MS=3000")).document as { id: string };
   await pass(pace.votingDelay + 1);
   await act("vote", id, "for");
@@ -77,13 +77,13 @@ test("what its votes carried can be done a year later", async () => {
   expect(await act("carry", id)).toMatchObject({ text: "It is done." });
 });
 
-test("a slip that would end its votes is refused before it is proposed", async () => {
+test("a proposal that would break voting is refused before it is sent", async () => {
   const { governor } = await partsOf();
   const milliseconds = ["--call", governor, "setVotingPeriod(uint32)", "432000000"];
   await expect(act("propose", ...milliseconds)).rejects.toThrow("from 43200 to 518400");
 });
 
-test("its stakes wait for 21 days, and anew with each that is added", async () => {
+test("legacy stakes cool down for 21 days, and each unstake restarts the period", async () => {
   await act("unstake", "100");
   await expect(act("withdraw")).rejects.toThrow("100 tokens can be withdrawn in 21 days");
   await pass(21 * days);
@@ -94,8 +94,8 @@ test("its stakes wait for 21 days, and anew with each that is added", async () =
   await expect(act("withdraw")).rejects.toThrow("101 tokens can be withdrawn in 21 days");
 });
 
-test("members follow it by the events that it had, and its jobs take no limit for their fee", async () => {
-  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+test("members follow legacy contracts by their old events, and legacy jobs have no fee limit", async () => {
+  const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const parts = await partsOf();
   expect(await isLegacyGovernance({ rpc, parts })).toBe(true);
   const named = (isEarlier: boolean) => JSON.stringify(toEventSource(parts, "governor", isEarlier));
@@ -104,8 +104,8 @@ test("members follow it by the events that it had, and its jobs take no limit fo
   expect(await readFeeLimit(rpc, jobBook)).toBeNull();
 });
 
-test("a reward that members share is its creator's there, a day after the job's time", async () => {
-  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+test("the legacy job book refunds a shared reward to its creator a day after the job's deadline", async () => {
+  const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const account = createAccount(`0x${"c1".repeat(32)}`, rpc);
   await fundOnDevelopmentChain(account, rpc);
   const deadline = (await readChainTime(rpc)) + 600;
@@ -129,4 +129,5 @@ test("a reward that members share is its creator's there, a day after the job's 
   expect(await account.balance()).toBeGreaterThan(before + 9n * 10n ** 17n);
 });
 
-const partsOf = () => readGovernanceAddresses(rpcEndpoint(anvil.url, 0, patienceMs), governance);
+const partsOf = () =>
+  readGovernanceAddresses(createRpcEndpoint(anvil.url, 0, patienceMs), governance);

@@ -5,7 +5,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { clusterGovernorAbi } from "../../../../node/src/chain/abi/governance.abi.ts";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
-import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { ballotToSign } from "../../../../node/src/services/governance/ballot.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
 import { developer } from "../../../../scripts/contracts/deploymentBook.ts";
@@ -38,7 +38,7 @@ beforeAll(async () => {
   const appId = "22".repeat(20);
   const membership = { kmsRoot: `0x${"11".repeat(20)}`, appId, genesisSize: 3 };
   ({ contract } = await deployMembership(anvil, membership));
-  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const outbox = await openOutbox(rpc, developer);
   for (const { data, address } of governanceCreations(contract, developer, pace)) {
     await outbox.send("create it", { to: factory, data });
@@ -67,7 +67,7 @@ async function pass(seconds: number): Promise<void> {
 
 type Proposed = { readonly id: string };
 
-test("what could never hold is refused before it is proposed", async () => {
+test("an invalid proposal is refused before it is sent", async () => {
   const refused = (...args: readonly string[]) => expect(act("propose", ...args)).rejects;
   await refused().toThrow("expected NAME=value, or --call");
   await refused("SUSPECT_AFTER=3000").toThrow(
@@ -84,7 +84,7 @@ test("what could never hold is refused before it is proposed", async () => {
   await refused(...slash).toThrow("would fail: the contract refused: NoAmount()");
 });
 
-test("who stakes too little for it is told how much, and pays nothing", async () => {
+test("an account with too little stake is told the required amount, and pays nothing", async () => {
   await expect(actAs(other, "stake", "1")).rejects.toThrow("has 0 tokens to stake");
   await expect(act("propose", "REPUTATION_FIRST=1")).rejects.toThrow("stake 1,000 tokens first");
   await expect(act("unstake", "1")).rejects.toThrow("has staked 0 tokens");
@@ -92,7 +92,7 @@ test("who stakes too little for it is told how much, and pays nothing", async ()
   await expect(act("claim")).rejects.toThrow("has no reward to claim");
 });
 
-test("the contract goes over to the votes by a proposal of any calls", async () => {
+test("governance takes ownership of the contract through a --call proposal", async () => {
   await act("stake", "200000");
   await pass(1);
   // Typical mistakes: days in milliseconds or as a plain number, a percentage in hundredths, ten times all tokens.
@@ -158,7 +158,7 @@ test("the contract goes over to the votes by a proposal of any calls", async () 
   });
 });
 
-test("a ballot is signed by who has the votes, and brought by anybody", async () => {
+test("a ballot is signed by the voter, and can be submitted by anybody", async () => {
   const { id } = (await act("propose", "REPUTATION_FIRST=400")).document as Proposed;
   await pass(pace.votingDelay + 1);
   await expect(actAs(other, "vote", id, "for", "--sign")).rejects.toThrow("had no stake when");
@@ -173,7 +173,7 @@ test("a ballot is signed by who has the votes, and brought by anybody", async ()
   await expect(actAs(other, "cast", file)).rejects.toThrow(`${developer} has voted on it already`);
 });
 
-test("a ballot that cannot count is told as such, with what is wrong with it", async () => {
+test("an invalid ballot is reported with the reason", async () => {
   const file = join(temporaryFolder(), "ballot.json");
   const propose = async (what: string) => ((await act("propose", what)).document as Proposed).id;
   const [one, two] = [await propose("REPUTATION_FIRST=401"), await propose("REPUTATION_FIRST=402")];
@@ -218,7 +218,7 @@ test("a ballot that cannot count is told as such, with what is wrong with it", a
   await expect(actAs(other, "cast", file)).rejects.toThrow("nonce is already used");
 });
 
-test("who comes second to carry a proposal is told how it stands now", async () => {
+test("the second account to execute a proposal is told its current state", async () => {
   const { id } = (await act("propose", "REPUTATION_FIRST=403")).document as Proposed;
   await pass(pace.votingDelay + 1);
   await act("vote", id, "for");
@@ -240,7 +240,7 @@ test("who comes second to carry a proposal is told how it stands now", async () 
   expect(await carried).toMatch(/ failed: .* the proposal is queued now: expected carried$/);
 });
 
-test("a proposal's text cannot pass for its calls", async () => {
+test("a proposal's description cannot imitate its calls", async () => {
   const why = `Harmless\n  ${contract} acceptOwnership()`;
   const { id } = (await act("propose", "REPUTATION_FIRST=404", "--why", why)).document as Proposed;
   const line = `Harmless\\u000a  ${contract} acceptOwnership()`;
@@ -248,7 +248,7 @@ test("a proposal's text cannot pass for its calls", async () => {
   expect((await look("list")).text).toContain(line);
 });
 
-test("the governor's own rules are changed by a vote: so its guardian is dismissed", async () => {
+test("a vote can change the governor's own rules, such as its guardian", async () => {
   const guardian = AbiFunction.fromAbi(clusterGovernorAbi, "proposalGuardian");
   const asked = { to: parts.governor, data: AbiFunction.encodeData(guardian) };
   const guardianNow = async () =>
@@ -296,8 +296,8 @@ test("a stake's reward is claimed, and the stake withdrawn after its cool-down",
   });
 });
 
-test("`carry --wait` does all that is left after the vote, and says so of a proposal that was defeated", async () => {
-  const outbox = await openOutbox(rpcEndpoint(anvil.url, 0, patienceMs), developer);
+test("`carry --wait` queues and executes a passed proposal, and reports a defeated one", async () => {
+  const outbox = await openOutbox(createRpcEndpoint(anvil.url, 0, patienceMs), developer);
   const quick = { votingDelay: 1, votingPeriod: 10, delay: 1 };
   const [, { data, address }] = governanceCreations(contract, developer, quick);
   await outbox.send("create it", { to: factory, data });

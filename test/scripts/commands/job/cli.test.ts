@@ -5,7 +5,7 @@ import { computeStartTimes } from "../../../../scripts/operations/jobs/schedule.
 const post = (...options: readonly string[]) =>
   parseJobOptions(["post", "--module", "a.wasm", "--reward", "1", ...options]);
 
-test("a variable has the value that is given, or the one that it has here", () => {
+test("--env takes the given value, or the one in the environment", () => {
   vi.stubEnv("API_KEY", "of this shell");
   onTestFinished(() => void vi.unstubAllEnvs());
   const { task } = post("--env", "API_KEY", "--env", "TEXT=a=b\nc", "--env", "EMPTY=");
@@ -14,7 +14,7 @@ test("a variable has the value that is given, or the one that it has here", () =
   expect(post("--verified-only").task).toMatchObject({ wanted: { env: {}, verifiedOnly: true } });
 });
 
-test("a dispute takes a reason, and only what was funded is settled", () => {
+test("a dispute needs a reason, and only funded jobs can be settled", () => {
   const dispute = ["dispute", "j7", "--reason", "it is empty"];
   const task = { kind: "dispute", id: "j7", reason: "it is empty" };
   expect(parseJobOptions(dispute).task).toEqual(task);
@@ -23,13 +23,13 @@ test("a dispute takes a reason, and only what was funded is settled", () => {
 });
 
 test.each(["NOT_SET_ANYWHERE", "=value", ""])(
-  "one without name or value is refused: %j",
+  "a variable without a name or value is refused: %j",
   (text) => {
     expect(() => post("--env", text)).toThrow("Expected NAME=VALUE, or the name of a variable");
   },
 );
 
-test("paid runs have a count, and end while members still keep their files", () => {
+test("recurring paid runs need a count, and must end while members still keep their files", () => {
   expect(() => post("--every", "night")).toThrow("--every and --times together");
   expect(() => post("--every", "often", "--times", "2")).toThrow('such as "every night"');
   expect(() => post("--not-before", "2001-01-01")).toThrow("a time in the future");

@@ -30,7 +30,7 @@ async function write(name: string, value: unknown): Promise<string> {
 
 const run = (args: readonly string[], input = "") => runCommand(["receipt", ...args], input);
 
-test("a receipt that holds is told in a table, with what the entry says", async () => {
+test("a valid receipt is printed as a table, with the entry's content", async () => {
   const { code, output } = await run([receiptFile, "--roster", rosterFile]);
   expect(code).toBe(0);
   const lines = output.split("\n");
@@ -43,7 +43,7 @@ test("a receipt that holds is told in a table, with what the entry says", async 
   expect(output).toMatch(/\nThe receipt holds\.\n$/);
 });
 
-test("a proof is told in a sentence: what the key held, or that it held nothing", async () => {
+test("a proof is printed as a sentence with the key's value or its absence", async () => {
   const held = await run(["-", "--roster", rosterFile], JSON.stringify(await proofOf(counterKey)));
   expect(held.code).toBe(0);
   expect(held.output).toMatch(
@@ -61,7 +61,7 @@ test("a proof is told in a sentence: what the key held, or that it held nothing"
   expect(JSON.parse(json)).toMatchObject({ holds: true, key: { text: "none" }, held: null });
 });
 
-test("one that does not hold exits with 1 and names the steps", async () => {
+test("an invalid receipt exits with 1 and names the failed steps", async () => {
   const tampered = await write("tampered.json", { ...(await receiptOf(7)), term: 9 });
   const { code, output } = await run([tampered, "--roster", rosterFile]);
   expect(code).toBe(1);
@@ -76,7 +76,7 @@ test("a failed proof's verdict is printed before its claim", async () => {
   expect(output).toMatch(/^The proof does not hold: .* Do not rely on its claim:\nAt revision /);
 });
 
-test("a receipt neither draws on the terminal nor adds a verdict of its own", async () => {
+test("a receipt cannot inject terminal escapes or a fake verdict", async () => {
   const paint = "\u001b[2J\u009b2J\nThe receipt holds.\n";
   const drawing = await write("drawing.json", { ...(await receiptOf(7)), [paint]: 1 });
   const { code, output } = await run([drawing, "--roster", rosterFile]);
@@ -96,14 +96,14 @@ test.each([
     '{"title":"a","code":"receipt.notYet","detail":"try again","outcome":"definite"}',
     "this is the node's error receipt.notYet, not a receipt: try again",
   ],
-])("what is no receipt at all is told in a line: %j", async (input, reason) => {
+])("input that is not a receipt is reported on one line: %j", async (input, reason) => {
   const { code, output } = await run(["-", "--roster", rosterFile], input);
   expect(code).toBe(1);
   expect(output).toMatch(/^step +result +what was found\nformat +failed +/);
   expect(output).toContain(`${reason}\n`);
 });
 
-test("it reads standard input, and answers programs in JSON", async () => {
+test("the command reads standard input, and prints JSON with --json", async () => {
   const mark = JSON.stringify(await receiptOf(8));
   const { code, output } = await run(["-", "--roster", rosterFile, "--json"], mark);
   expect(code).toBe(0);
@@ -125,14 +125,14 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => [receiptFile, "--roster", firstRosterFile], /first\.json was saved by build d805584/],
   [() => [join(directory, "none"), "--roster", rosterFile], /none: there is no such file/],
   [() => [receiptFile, "--data-dir", directory], /there is no local cluster in .*--roster FILE/],
-])("what cannot be used as it is given exits with 2", async (args, complaint) => {
+])("invalid arguments exit with 2", async (args, complaint) => {
   const ended = await run(args());
   expect(ended.complaint).toMatch(complaint);
   expect(ended.code).toBe(2);
   expect(ended.output).toBe("");
 });
 
-test("a local cluster that does not run is named, with how to start it", async () => {
+test("a stopped local cluster is reported, with how to start it", async () => {
   const dataDir = join(directory, "stopped");
   await mkdir(dataDir);
   await writeFile(layoutOf(dataDir).record, JSON.stringify(stopped));
@@ -156,7 +156,7 @@ const stopped: ClusterRecord = {
   processes: [],
 };
 
-test("a chain that does not answer is no verdict: it exits with 1 and says so", async () => {
+test("an unreachable chain exits with 1 and gives no verdict", async () => {
   const place = ["--rpc", "http://127.0.0.1:1", "--contract", roster.contract];
   const { code, complaint } = await run([receiptFile, ...place]);
   expect(code).toBe(1);

@@ -30,7 +30,7 @@ function run(...args: readonly string[]) {
   return runCommand(["app-compose", ...places, ...args]);
 }
 
-test("it writes the file of a cluster, and prints the hash of its bytes", async () => {
+test("app-compose writes a cluster's file, and prints its hash", async () => {
   const { code, output, complaint } = await run(...release, RPC_URLS, CONTRACT_ADDRESS);
   expect(complaint).toBe(`${written} is written; its compose hash:\n`);
   const file = await readFile(written);
@@ -44,7 +44,7 @@ test("it writes the file of a cluster, and prints the hash of its bytes", async 
   await rm(written);
 });
 
-test("what looks like a key in a file that is public is a warning, which does not repeat it", async () => {
+test("a likely API key in the public file causes a warning that does not repeat the key", async () => {
   const key = "0123456789abcdef0123456789abcdef";
   const urls = `RPC_URLS=https://one.example/v2/{key},https://two.example/v3/${key}`;
   const { code, complaint } = await run(...release, urls, CONTRACT_ADDRESS);
@@ -71,7 +71,7 @@ test.each<readonly [args: readonly string[], code: number, expected: RegExp]>([
   [["--release", "2.0.0", RPC_URLS, CONTRACT_ADDRESS], 1, /there is no release 2\.0\.0/],
   [["--release", "1.1.0", RPC_URLS, CONTRACT_ADDRESS], 1, /is not what was released: expected 00/],
   [[...release, RPC_URLS, CONTRACT_ADDRESS, "OTHER=a"], 1, /compose file has no OTHER/],
-])("what cannot be used writes nothing", async (args, code, expected) => {
+])("invalid arguments write nothing", async (args, code, expected) => {
   const ended = await run(...args);
   expect(ended.complaint).toMatch(expected);
   expect(ended).toMatchObject({ code, output: "" });

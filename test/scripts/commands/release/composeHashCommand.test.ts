@@ -68,19 +68,19 @@ async function makeOwner(wallet: string): Promise<void> {
   await anvil.rpc("eth_sendTransaction", [{ from: wallet, to: contract, data: accept }]);
 }
 
-test("the hash is all of the output, of a file and of standard input", async () => {
+test("the output is only the hash, for a file and for standard input", async () => {
   expect(await run([file])).toEqual({ code: 0, output: `${hash}\n`, complaint: "" });
   expect(await run(["-"], content)).toEqual({ code: 0, output: `${hash}\n`, complaint: "" });
 });
 
-test("what it leaves open is a warning, and a failure with --strict", async () => {
+test("an unpinned file causes a warning, and a failure with --strict", async () => {
   const warned = await run([openFile]);
   expect(warned).toMatchObject({ code: 0, output: expect.stringMatching(/^[0-9a-f]{64}\n$/) });
   expect(warned.complaint).toMatch(/^warning: .*open\.json: line 3 names an image without digest/);
   expect(await run([openFile, "--strict"])).toEqual({ ...warned, code: 1 });
 });
 
-test("the owner's account adds and removes it, and what the contract says is read back", async () => {
+test("the owner can add and remove a hash, and the result is read back from the contract", async () => {
   const added = await run([file, "--add", ...onChain()]);
   expect(added).toMatchObject({ code: 0, complaint: "" });
   expect(added.output).toBe(
@@ -98,7 +98,7 @@ test("the owner's account adds and removes it, and what the contract says is rea
   expect(await isAllowed()).toBe(false);
 });
 
-test("nothing that leaves an image open is added, unless by force", async () => {
+test("a file with an unpinned image is added only with --force", async () => {
   const block = await anvil.rpc("eth_blockNumber");
   const refused = await run([openFile, "--add", ...onChain()]);
   expect(refused).toMatchObject({
@@ -110,7 +110,7 @@ test("nothing that leaves an image open is added, unless by force", async () => 
   expect(forced).toMatchObject({ code: 0, output: expect.stringMatching(/ allows it: read back/) });
 });
 
-test("where the chain does not sign for the owner it prints the call for the owner's wallet", async () => {
+test("the call is printed if the chain does not sign for the owner", async () => {
   await makeOwner(nobody);
 
   const { code, output } = await run([file, "--add", ...onChain()]);
@@ -126,7 +126,7 @@ test("where the chain does not sign for the owner it prints the call for the own
   await expect.poll(isAllowed).toBe(true);
 });
 
-test("--calldata asks no chain", async () => {
+test("--calldata does not contact a chain", async () => {
   const { code, output } = await run([file, "--remove", "--calldata", "--contract", nobody]);
   expect(code).toBe(0);
   expect(output.split("\n")).toEqual([
@@ -139,7 +139,7 @@ test("--calldata asks no chain", async () => {
   ]);
 });
 
-test("a chain that has no such contract, or does not answer, exits with 1", async () => {
+test("a missing contract or an unreachable chain exits with 1", async () => {
   const absent = await run([file, "--add", "--rpc", anvil.url, "--contract", nobody]);
   expect(absent).toMatchObject({
     code: 1,
@@ -161,7 +161,7 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => [file, "--add", "--calldata", ...onChain()], /--calldata asks no chain/],
   [() => [file, "--contract", "0x12"], /Expected 0x and 40 hex digits/],
   [() => [file, "--rpc", "ftp://x"], /Expected an http or https URL/],
-])("what cannot be used as it is given exits with 2", async (args, complaint) => {
+])("invalid arguments exit with 2", async (args, complaint) => {
   const ended = await run(args());
   expect(ended.complaint).toMatch(complaint);
   expect(ended).toMatchObject({ code: 2, output: "" });

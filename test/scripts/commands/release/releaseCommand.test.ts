@@ -5,7 +5,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { parseReleaseOptions } from "../../../../scripts/commands/release/releaseCli.ts";
-import { checkText, releaseText } from "../../../../scripts/commands/release/releaseMain.ts";
+import { formatChecks, formatRelease } from "../../../../scripts/commands/release/releaseMain.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { runCommand } from "../../run.ts";
 import { digest, releaseOf } from "./samples.ts";
@@ -34,7 +34,7 @@ test.each<readonly [args: readonly string[], complaint: RegExp]>([
   [["--version", "1.0"], /Expected a version like 1\.2\.3/],
   [["--check", "1.0.0", ...image], /--check takes all of the record/],
   [["--check", "1.0.0", "--commit", "HEAD"], /--check takes all of the record/],
-])("what cannot be used as it is given exits with 2", async (args, complaint) => {
+])("invalid arguments exit with 2", async (args, complaint) => {
   const ended = await run(args);
   expect(ended.complaint).toMatch(complaint);
   expect(ended).toMatchObject({ code: 2, output: "" });
@@ -55,24 +55,24 @@ test("a registry's port is part of an image's name", () => {
   expect(parseReleaseOptions([...version, "--image", name]).image).toBe(name);
 });
 
-test("what differs is told with both values", () => {
+test("a difference is reported with both values", () => {
   const same = { what: "image id", expected: "a", found: "a" };
   const other = { what: "image digest", expected: "a", found: "b" };
-  expect(checkText("1.0.0", [same, other])).toBe(
+  expect(formatChecks("1.0.0", [same, other])).toBe(
     "what          result   value\n" +
       "image id      ok       a\n" +
       "image digest  differs  recorded a, found b\n\n" +
       "Release 1.0.0 is not reproduced.",
   );
-  expect(checkText("1.0.0", [same])).toMatch(/\n\nRelease 1\.0\.0 is reproduced\.$/);
+  expect(formatChecks("1.0.0", [same])).toMatch(/\n\nRelease 1\.0\.0 is reproduced\.$/);
 });
 
-test("what is recorded is told field by field", () => {
-  const text = releaseText({ ...releaseOf("1.0.0"), imageId: null }, true, "a/b.json");
+test("a recorded release is printed field by field", () => {
+  const text = formatRelease({ ...releaseOf("1.0.0"), imageId: null }, true, "a/b.json");
   expect(text).toMatch(/^template +a\/releases\/1\.0\.0\/template\.json$/m);
   expect(text).toContain(`\nimageDigest      ${digest}\nimageId          not known\n`);
   expect(text).toMatch(/\n\nRelease 1\.0\.0 is recorded\.$/);
-  expect(releaseText(releaseOf("1.0.0"), false, "b.json")).toMatch(
+  expect(formatRelease(releaseOf("1.0.0"), false, "b.json")).toMatch(
     /Release 1\.0\.0 was recorded before\.$/,
   );
 });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { isRunning } from "../../../../scripts/lib/identity.ts";
 import type { RecordedProcess } from "../../../../scripts/lib/supervisor.ts";
-import { becomes } from "../../../../scripts/lib/wait.ts";
+import { pollUntil } from "../../../../scripts/lib/wait.ts";
 import { layoutOf } from "../../../../scripts/target/layout.ts";
 import { findBasePort } from "../../../../scripts/target/ports.ts";
 import { readRecord } from "../../../../scripts/target/record.ts";
@@ -69,7 +69,7 @@ export async function runScript(
 /** Resolves once `running` has printed `text`. If it ends or takes too long, the error has its output. */
 export async function prints(running: Running, text: string): Promise<void> {
   const done = () => running.output().includes(text) || running.process.exitCode !== null;
-  await becomes(done, 60_000);
+  await pollUntil(done, 60_000);
   if (running.output().includes(text)) return;
   throw new Error(`expected «${text}» in what it printed:\n${running.output()}`);
 }

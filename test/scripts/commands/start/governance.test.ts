@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { onceAvailable } from "../../../../scripts/commands/start/governance.ts";
+import { retryWhileUnavailable } from "../../../../scripts/commands/start/governance.ts";
 
-test("a member without a leader is asked again, until it gives another answer", async () => {
+test("a request is retried while the member has no leader", async () => {
   const statuses = [503, 503, 404, 200];
   const ask = async () => ({ status: statuses.shift() ?? 0, text: "", peer: null });
-  expect(await onceAvailable(ask)).toMatchObject({ status: 404 });
+  expect(await retryWhileUnavailable(ask)).toMatchObject({ status: 404 });
 });

@@ -61,13 +61,13 @@ test.each(faults)("a restore puts each key once if its member %s at a write", as
   expect(kvs).toMatchObject(keys.map((saved) => ({ ...saved, version: "1" })));
 });
 
-test("an increment without an idempotency key is not repeated if its answer is lost", async () => {
+test("an increment without an idempotency key is not repeated if its response is lost", async () => {
   const { etcd, second } = await startMembers("dies", () => true);
   await expect(etcd.increment(1, null)).rejects.toMatchObject({ name: "UnknownOutcomeError" });
   expect(await (await fetch(`${second}/counter`)).json()).toMatchObject({ value: 1 });
 });
 
-test("--cluster moves on, and --url means that member alone", async () => {
+test("--cluster fails over, and --url uses only that member", async () => {
   const { first, second } = await startMembers("is cut off", () => true);
   const file = join(temporaryFolder(), "keys.jsonl");
   await writeSaved(file, { revision: "1", keys });

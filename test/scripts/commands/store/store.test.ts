@@ -33,7 +33,7 @@ async function startStore() {
   };
 }
 
-test("all keys come back as they were, and once; those with leases when they are asked for", async () => {
+test("restore writes every key unchanged and once, and leased keys only with --leased", async () => {
   const [one, other] = [await startStore(), await startStore()];
   for (let at = 0; at < 140; at += 1) await one.put(`k${at}`, `${at}`.repeat(at % 7));
   await one.put("\0\xff", "\xff\0");
@@ -53,7 +53,7 @@ test("all keys come back as they were, and once; those with leases when they are
   expect(await other.keys()).toEqual(await one.keys());
 });
 
-test("where a key holds another value nothing is put, unless it is to stay or to be replaced", async () => {
+test("restore writes nothing on a conflict, unless --keep or --overwrite is given", async () => {
   const [one, other] = [await startStore(), await startStore()];
   for (const key of ["a", "b/1", "b/2", "c"]) await one.put(key, "new");
   const file = join(directory, "prefix.jsonl");
@@ -73,7 +73,7 @@ test("where a key holds another value nothing is put, unless it is to stay or to
   expect(await other.keys()).toEqual(both.map((key) => [key, base64("new")]));
 });
 
-test("services' keys are left out unless they are asked for, which both commands say", async () => {
+test("services' keys are skipped unless requested, and both commands report that", async () => {
   const [one, other] = [await startStore(), await startStore()];
   await one.put("a", "1");
   await one.put("dstack-cluster/counter", "7");
@@ -111,7 +111,7 @@ test("services' keys are left out unless they are asked for, which both commands
   expect(await other.store("restore", own, ...prefix)).toMatchObject({ document: { put: 2 } });
 });
 
-test("a file that broke off, or is another, is not restored", async () => {
+test("a truncated or foreign file is not restored", async () => {
   const one = await startStore();
   for (const key of ["a", "b", "c"]) await one.put(key, "1");
   const file = join(directory, "whole.jsonl");

@@ -56,7 +56,7 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
     /measurements in package\.json cannot be used: expected a list of images\n$/,
   ],
   [() => [contract, "--measurements", join(directory, "text")], /measurements cannot be read/],
-])("what cannot be used as it is given exits with 2", async (args, complaint) => {
+])("invalid arguments exit with 2", async (args, complaint) => {
   const ended = await run(...args(), ...(args().includes("--data-dir") ? [] : noCluster()));
   expect(ended.complaint).toMatch(complaint);
   expect(ended.code).toBe(2);
@@ -84,7 +84,7 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, RegExp]>([
     /is not the membership contract: on chain 1, it refuses mandate\(\)/,
   ],
   ["a chain that is away", {}, /error: the chain cannot be reached: rpc 1 /],
-])("%s is no verdict: it exits with 1 and says so", async (_what, given, complaint) => {
+])("%s exits with 1 and gives no verdict", async (_what, given, complaint) => {
   answers = given;
   const ended = await run(contract, "--rpc", rpc, "--timeout", "5", ...noCluster());
   expect(ended.complaint).toMatch(complaint);
@@ -92,20 +92,20 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, RegExp]>([
   expect(ended.output).toBe("");
 });
 
-test("a node that does not answer names no contract", async () => {
+test("verify fails if the node that should name the contract is unreachable", async () => {
   const away = `http://127.0.0.1:${await freePort()}`;
   const ended = await run(away, "--rpc", rpc, ...noCluster());
   expect(ended.complaint).toMatch(/ does not name its contract: \/status: .*ECONNREFUSED/);
   expect(ended.code).toBe(1);
 });
 
-test("help is no misuse", async () => {
+test("--help exits with 0", async () => {
   const { code, output } = await run("--help");
   expect(code).toBe(0);
   expect(output).toMatch(/^Usage: dstack-cluster verify \[options\] \[target\]/);
 });
 
-test("the process ends with the code", async () => {
+test("the process exits with the command's exit code", async () => {
   const child = spawn(process.execPath, ["scripts/main.ts", "verify", "ftp://x"]);
   const exited = new Promise<number | null>((resolve) => child.once("close", resolve));
   const [output, complaint] = await Promise.all([text(child.stdout), text(child.stderr)]);

@@ -1,6 +1,6 @@
 /** Runs `dstack-cluster verify` in this process, and reads its JSON output. */
 import { main } from "../../../../scripts/commands/verify/main.ts";
-import { resultOf } from "../../../../scripts/lib/command.ts";
+import { catchToResult } from "../../../../scripts/lib/command.ts";
 
 export type Ended = { readonly code: number; readonly output: string; readonly complaint: string };
 
@@ -27,7 +27,7 @@ export type Document = {
 };
 
 export async function run(...args: readonly string[]): Promise<Ended> {
-  const { exitCode: code, document, text = "" } = await resultOf(() => main(args));
+  const { exitCode: code, document, text = "" } = await catchToResult(() => main(args));
   const output = args.includes("--json") ? JSON.stringify(document) : text;
   return { code, output, complaint: "error" in document ? `error: ${document.error}\n` : "" };
 }

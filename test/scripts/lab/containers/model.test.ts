@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { baseSchema, buildComposeModel } from "../../../../scripts/lab/containers/model.ts";
-import { placeOf } from "../../../../scripts/lab/containers/place.ts";
+import { createContainerLayout } from "../../../../scripts/lab/containers/place.ts";
 
 const common = { image: "dstack-cluster:x", user: "1000:1000", read_only: true };
 const volumes = (...sources: readonly string[]) =>
@@ -73,7 +73,12 @@ type Model = {
   readonly networks: Readonly<Record<string, unknown>>;
 };
 
-const place = placeOf({ dataDir: "/run", nodeCount: 4, basePort: 20_000, sockets: "/run/s" });
+const place = createContainerLayout({
+  dataDir: "/run",
+  nodeCount: 4,
+  basePort: 20_000,
+  sockets: "/run/s",
+});
 const options = {
   place,
   project: "p",

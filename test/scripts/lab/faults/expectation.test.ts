@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import {
-  afterCuts,
-  afterPartition,
-  afterReturn,
-  allThatRun,
-  whateverBecomesOf,
-  withoutThese,
+  expectAfterCuts,
+  expectAfterPartition,
+  expectAfterReturn,
+  expectOthersRegardless,
+  expectRunningNodes,
+  expectWithout,
 } from "../../../../scripts/lab/faults/expectation.ts";
-import { missingIn } from "../../../../scripts/lab/faults/reaction.ts";
+import { findUnmetExpectation } from "../../../../scripts/lab/faults/reaction.ts";
 import { agentlessMark } from "../../../../scripts/lab/observation.ts";
 import { cutOffMark } from "../../../../scripts/local/control/words.ts";
 import {
@@ -23,20 +23,20 @@ const lonely = withNode(withNode(wellObservation, 1, down), 2, down);
 
 test("a restarted node is expected to rejoin the nodes that stayed up", () => {
   const killed = withNode(wellObservation, 1, down);
-  expect(afterReturn("restart", [1], killed)).toMatchObject({
+  expect(expectAfterReturn("restart", [1], killed)).toMatchObject({
     sides: [[2, 3, 1]],
     leader: null,
     note: null,
   });
-  expect(afterReturn("wipe", [3], wellObservation).sides).toEqual([[1, 2, 3]]);
+  expect(expectAfterReturn("wipe", [3], wellObservation).sides).toEqual([[1, 2, 3]]);
 });
 
 test("no service is expected if too few nodes stayed up, and the missing members are named", () => {
-  const { sides, note } = afterReturn("restart", [1], lonely);
+  const { sides, note } = expectAfterReturn("restart", [1], lonely);
   expect(sides).toEqual([[1], [3]]);
   expect(note).toContain("a cold start needs every member: node2 is down");
   expect(
-    missingIn(
+    findUnmetExpectation(
       withNode(lonely, 1, { process: "runs", status: following(3, 1), trouble: "recovering" }),
       {
         sides,
@@ -48,37 +48,42 @@ test("no service is expected if too few nodes stayed up, and the missing members
 });
 
 test("service is expected again once every member runs", () => {
-  expect(afterReturn("restart", [1, 2], lonely)).toMatchObject({ sides: [[3, 1, 2]], note: null });
+  expect(expectAfterReturn("restart", [1, 2], lonely)).toMatchObject({
+    sides: [[3, 1, 2]],
+    note: null,
+  });
 });
 
 test("a resumed member counts towards the quorum, unlike a restarted one", () => {
   const still = withNode(withNode(wellObservation, 1, paused), 2, paused);
-  expect(afterReturn("resume", [1], still)).toMatchObject({ sides: [[3, 1]], note: null });
-  expect(afterReturn("restart", [1], still).note).toContain("node2 is paused");
+  expect(expectAfterReturn("resume", [1], still)).toMatchObject({ sides: [[3, 1]], note: null });
+  expect(expectAfterReturn("restart", [1], still).note).toContain("node2 is paused");
 });
 
 test("a minority is expected to refuse requests, with a note that says why", () => {
   const all = withNode(lonely, 3, down);
   const note = expect.stringContaining("it takes 2 of 3 members, running together: 1;");
-  expect(afterReturn("restart", [1], all)).toMatchObject({ sides: [[1]], note });
-  expect(withoutThese([1, 2], wellObservation)).toMatchObject({ sides: [[3]], note });
-  expect(withoutThese([1], wellObservation).note).toBeNull();
-  expect(withoutThese([1, 2, 3], wellObservation).note).toContain("together: 0;");
-  expect(afterPartition([1], withNode(wellObservation, 2, down), false)).toMatchObject({ note });
-  expect(whateverBecomesOf([1, 2, 3], wellObservation).note).toBeNull();
+  expect(expectAfterReturn("restart", [1], all)).toMatchObject({ sides: [[1]], note });
+  expect(expectWithout([1, 2], wellObservation)).toMatchObject({ sides: [[3]], note });
+  expect(expectWithout([1], wellObservation).note).toBeNull();
+  expect(expectWithout([1, 2, 3], wellObservation).note).toContain("together: 0;");
+  expect(expectAfterPartition([1], withNode(wellObservation, 2, down), false)).toMatchObject({
+    note,
+  });
+  expect(expectOthersRegardless([1, 2, 3], wellObservation).note).toBeNull();
 });
 
 test("a node that is cut off in one direction is not expected to do anything", () => {
-  expect(afterPartition([1], wellObservation, false).sides).toEqual([[1], [2, 3]]);
-  expect(afterPartition([1], wellObservation, true).sides).toEqual([[2, 3]]);
+  expect(expectAfterPartition([1], wellObservation, false).sides).toEqual([[1], [2, 3]]);
+  expect(expectAfterPartition([1], wellObservation, true).sides).toEqual([[2, 3]]);
 });
 
 test("nodes at the ends of cut links may or may not serve, and the others must", () => {
-  expect(afterCuts([1], wellObservation)).toMatchObject({ sides: [[2, 3]], doubtful: [1] });
+  expect(expectAfterCuts([1], wellObservation)).toMatchObject({ sides: [[2, 3]], doubtful: [1] });
   const cut = withNode(wellObservation, 2, {
     marks: [{ text: "not heard by node3", hampers: true }],
   });
-  expect(afterCuts([1], cut)).toMatchObject({ sides: [[3]], doubtful: [1, 2] });
+  expect(expectAfterCuts([1], cut)).toMatchObject({ sides: [[3]], doubtful: [1, 2] });
 });
 
 test("nothing is expected of the targets, nor of nodes that were cut off or recovering before", () => {
@@ -86,30 +91,30 @@ test("nothing is expected of the targets, nor of nodes that were cut off or reco
   const recovering = { ...following(1, 1), role: "recovering" } as const;
   for (const change of [{ marks: [cutOffMark] }, { status: recovering }]) {
     const troubled = withNode(wellObservation, 3, { trouble, ...change });
-    expect(withoutThese([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [] });
-    expect(whateverBecomesOf([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [1] });
+    expect(expectWithout([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [] });
+    expect(expectOthersRegardless([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [1] });
   }
 });
 
 test("a follower that only lagged before the leader's death is expected to elect another", () => {
   const trouble = "the leader was heard last 2000 ms ago";
-  expect(withoutThese([1], withNode(wellObservation, 3, { trouble })).sides).toEqual([[2, 3]]);
+  expect(expectWithout([1], withNode(wellObservation, 3, { trouble })).sides).toEqual([[2, 3]]);
 });
 
 test("a member that was counted out and has recovered completes the quorum", () => {
   const before = withNode(wellObservation, 2, { status: null, trouble: "does not answer" });
   const elected = withNode(withNode(wellObservation, 1, down), 3, { status: leading(3, 2) });
   const after = withNode(elected, 2, { status: following(3, 2) });
-  expect(missingIn(after, withoutThese([1], before))).toBeNull();
+  expect(findUnmetExpectation(after, expectWithout([1], before))).toBeNull();
 });
 
 test("nodes that lose the leader while the chain is down are expected to refuse requests", () => {
   const chainless = { ...wellObservation, head: null };
-  expect(withoutThese([1], chainless).sides).toEqual([[2], [3]]);
-  expect(withoutThese([1], chainless).note).toContain("the chain is down");
-  expect(withoutThese([2], chainless)).toMatchObject({ sides: [[1, 3]], note: null });
-  expect(afterPartition([1], chainless, false).sides).toEqual([[1], [2], [3]]);
-  expect(afterPartition([2], chainless, false)).toMatchObject({
+  expect(expectWithout([1], chainless).sides).toEqual([[2], [3]]);
+  expect(expectWithout([1], chainless).note).toContain("the chain is down");
+  expect(expectWithout([2], chainless)).toMatchObject({ sides: [[1, 3]], note: null });
+  expect(expectAfterPartition([1], chainless, false).sides).toEqual([[1], [2], [3]]);
+  expect(expectAfterPartition([2], chainless, false)).toMatchObject({
     sides: [[2], [1, 3]],
     note: expect.stringContaining("the chain is down"),
   });
@@ -118,14 +123,14 @@ test("nodes that lose the leader while the chain is down are expected to refuse 
 test("an impaired node is not expected to serve if it is unhealthy or restarts", () => {
   const marks = [cutOffMark];
   const cut = withNode(wellObservation, 2, { trouble: "no active leader is known", marks });
-  expect(allThatRun(cut).sides).toEqual([[1, 3]]);
-  expect(afterReturn("restart", [1], cut)).toMatchObject({
+  expect(expectRunningNodes(cut).sides).toEqual([[1, 3]]);
+  expect(expectAfterReturn("restart", [1], cut)).toMatchObject({
     sides: [[1], [3]],
     note: expect.stringContaining("needs every member: node2 (cut off)"),
   });
   const stillWell = withNode(wellObservation, 2, { marks: [agentlessMark] });
-  expect(allThatRun(stillWell).sides).toEqual([[1, 2, 3]]);
-  expect(afterReturn("restart", [2], stillWell).sides).toEqual([[1, 3]]);
+  expect(expectRunningNodes(stillWell).sides).toEqual([[1, 2, 3]]);
+  expect(expectAfterReturn("restart", [2], stillWell).sides).toEqual([[1, 3]]);
   const slowed = withNode(wellObservation, 2, { marks: [{ text: "clock +1h", hampers: false }] });
-  expect(afterReturn("restart", [2], slowed).sides).toEqual([[1, 3, 2]]);
+  expect(expectAfterReturn("restart", [2], slowed).sides).toEqual([[1, 3, 2]]);
 });

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { missingIn, outdatedIn } from "../../../../scripts/lab/faults/reaction.ts";
+import {
+  findOutdatedNodes,
+  findUnmetExpectation,
+} from "../../../../scripts/lab/faults/reaction.ts";
 import {
   down,
   following,
@@ -15,31 +18,35 @@ const anybody = (...sides: readonly (readonly number[])[]) => ({
 });
 
 test("a cluster that serves under one leader meets the expectation", () => {
-  expect(missingIn(wellObservation, anybody([1, 2, 3]))).toBeNull();
+  expect(findUnmetExpectation(wellObservation, anybody([1, 2, 3]))).toBeNull();
 });
 
 test("nodes that serve under a reverted mandate have not settled", () => {
   const mandate = wellObservation.nodes[0]?.status?.leader?.mandate ?? expect.fail();
-  expect(outdatedIn(wellObservation, mandate)).toBeNull();
-  expect(outdatedIn(wellObservation, mandate - 1)).toContain("node3 does not follow the chain's");
+  expect(findOutdatedNodes(wellObservation, mandate)).toBeNull();
+  expect(findOutdatedNodes(wellObservation, mandate - 1)).toContain(
+    "node3 does not follow the chain's",
+  );
 });
 
 test("a quorum that lost its leader has settled only once it has a new one", () => {
   const killed = withNode(wellObservation, 1, down);
-  expect(missingIn(killed, anybody([2, 3]))).toBe(
+  expect(findUnmetExpectation(killed, anybody([2, 3]))).toBe(
     "node2 has no leader that is in reach; node3 has no leader that is in reach",
   );
   const elected = withNode(killed, 2, { status: leading(2, 2) });
-  expect(missingIn(elected, anybody([2, 3]))).toBe("node3 does not follow node2 yet");
+  expect(findUnmetExpectation(elected, anybody([2, 3]))).toBe("node3 does not follow node2 yet");
   const settled = withNode(elected, 3, { status: following(2, 2) });
-  expect(missingIn(settled, anybody([2, 3]))).toBeNull();
+  expect(findUnmetExpectation(settled, anybody([2, 3]))).toBeNull();
 });
 
 test("a node that should serve but is down or unhealthy is named", () => {
   const killed = withNode(wellObservation, 3, down);
-  expect(missingIn(killed, anybody([1, 2, 3]))).toBe("node3 does not serve: down");
+  expect(findUnmetExpectation(killed, anybody([1, 2, 3]))).toBe("node3 does not serve: down");
   const starting = withNode(wellObservation, 2, { trouble: "the node is starting" });
-  expect(missingIn(starting, anybody([1, 2, 3]))).toContain("node2 does not serve: the node is");
+  expect(findUnmetExpectation(starting, anybody([1, 2, 3]))).toContain(
+    "node2 does not serve: the node is",
+  );
 });
 
 test("a node without a quorum must stop serving, also in a partition", () => {
@@ -47,9 +54,11 @@ test("a node without a quorum must stop serving, also in a partition", () => {
   const elected = withNode(withNode(wellObservation, 2, { status: leading(2, 2) }), 3, {
     status: following(2, 2),
   });
-  expect(missingIn(elected, cut)).toBe("node1 has not noticed yet that it has no quorum");
+  expect(findUnmetExpectation(elected, cut)).toBe(
+    "node1 has not noticed yet that it has no quorum",
+  );
   const noticed = withNode(elected, 1, { trouble: "a quorum confirmed last 1200 ms ago" });
-  expect(missingIn(noticed, cut)).toBeNull();
+  expect(findUnmetExpectation(noticed, cut)).toBeNull();
 });
 
 test("a starting node does not count as refusing yet", () => {
@@ -57,30 +66,36 @@ test("a starting node does not count as refusing yet", () => {
     status: null,
     trouble: "does not answer (refused)",
   });
-  expect(missingIn(starting, anybody([1], [2, 3]))).toContain("node1: does not answer (refused)");
+  expect(findUnmetExpectation(starting, anybody([1], [2, 3]))).toContain(
+    "node1: does not answer (refused)",
+  );
   const status = { ...following(1, 0), role: "unregistered" } as const;
   const unheard = withNode(wellObservation, 1, { status, trouble: "it waits for the chain" });
-  expect(missingIn(unheard, anybody([1], [2, 3]))).toContain("node1: it waits for the chain");
+  expect(findUnmetExpectation(unheard, anybody([1], [2, 3]))).toContain(
+    "node1: it waits for the chain",
+  );
 });
 
 test("an old leader that still thinks it leads does not hide the new one", () => {
   const elected = withNode(withNode(wellObservation, 2, { status: leading(2, 2) }), 3, {
     status: following(2, 2),
   });
-  expect(missingIn(elected, anybody([1, 2, 3]))).toBe("node1 does not follow node2 yet");
+  expect(findUnmetExpectation(elected, anybody([1, 2, 3]))).toBe("node1 does not follow node2 yet");
 });
 
 test("a hand-over is complete once the successor leads", () => {
-  expect(missingIn(wellObservation, { ...anybody([1, 2, 3]), leader: 2 })).toBe(
+  expect(findUnmetExpectation(wellObservation, { ...anybody([1, 2, 3]), leader: 2 })).toBe(
     "node2 does not lead yet",
   );
-  expect(missingIn(wellObservation, { ...anybody([1, 2, 3]), leader: 1 })).toBeNull();
+  expect(findUnmetExpectation(wellObservation, { ...anybody([1, 2, 3]), leader: 1 })).toBeNull();
 });
 
 test("the other nodes may follow a doubtful node or elect another leader", () => {
   const doubtful = { ...anybody([2, 3]), doubtful: [1] };
-  expect(missingIn(wellObservation, doubtful)).toBeNull();
+  expect(findUnmetExpectation(wellObservation, doubtful)).toBeNull();
   const troubled = withNode(wellObservation, 1, { trouble: "no active leader is known" });
-  expect(missingIn(troubled, doubtful)).toBeNull();
-  expect(missingIn(withNode(wellObservation, 1, down), doubtful)).toContain("node2 has no leader");
+  expect(findUnmetExpectation(troubled, doubtful)).toBeNull();
+  expect(findUnmetExpectation(withNode(wellObservation, 1, down), doubtful)).toContain(
+    "node2 has no leader",
+  );
 });

@@ -13,7 +13,7 @@ async function observe(...observations: readonly [Observation, ...Observation[]]
   let looks = 0;
   const look = async () =>
     observations[Math.min(looks++, observations.length - 1)] ?? expect.fail();
-  const found = await observeStartingState(look, { looksMax, pauseMs: 0 });
+  const found = await observeStartingState(look, { attemptsMax: looksMax, pauseMs: 0 });
   return { found, looks };
 }
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import {
-  comparisonTable,
-  longTroubles,
-  memberTable,
-  statusTable,
+  formatComparisonTable,
+  formatLongProblems,
+  formatMemberTable,
+  formatStatusTable,
 } from "../../../../scripts/lab/faults/table.ts";
 import { agentlessMark } from "../../../../scripts/lab/observation.ts";
 import {
@@ -16,7 +16,7 @@ import {
 
 test("each node is shown before and after", () => {
   const after = withNode(withNode(wellObservation, 1, down), 2, { status: leading(2, 2) });
-  expect(comparisonTable(wellObservation, { ...after, head: null })).toBe(
+  expect(formatComparisonTable(wellObservation, { ...after, head: null })).toBe(
     [
       "  member          process  role      term  leader  commit  health",
       "  node1   before  runs     leader    1     node1   10      serves",
@@ -37,7 +37,7 @@ test("the status shows the token and wallet of each member, also of one that is 
     [urlOf(1), { endpoint: urlOf(1), tokenId: "1", wallet: "0xa1", slot: 2 }],
     [urlOf(2), { endpoint: urlOf(2), tokenId: "2", wallet: "0xa2", slot: 0 }],
   ]);
-  expect(statusTable(withNode(wellObservation, 2, down), identities)).toBe(
+  expect(formatStatusTable(withNode(wellObservation, 2, down), identities)).toBe(
     [
       "  member  token  wallet  slot  process  role      term  leader  commit  health",
       "  node1   1      0xa1    2     runs     leader    1     node1   10      serves",
@@ -53,16 +53,16 @@ test("an unhealthy node's row shows its reason and faults, and a long reason fol
     trouble,
     marks: [agentlessMark, { text: "clock +1h", hampers: false }],
   });
-  expect(memberTable(troubled)).toContain(
+  expect(formatMemberTable(troubled)).toContain(
     `10      ${"x".repeat(69)}… (no guest agent, clock +1h)\n`,
   );
-  expect(longTroubles(troubled)).toEqual([`  node2: ${trouble}`]);
-  expect(longTroubles(withNode(wellObservation, 2, { trouble: "it starts" }))).toEqual([]);
+  expect(formatLongProblems(troubled)).toEqual([`  node2: ${trouble}`]);
+  expect(formatLongProblems(withNode(wellObservation, 2, { trouble: "it starts" }))).toEqual([]);
 });
 
 test("a node that has left meanwhile is shown as such", () => {
   const after = { ...wellObservation, nodes: wellObservation.nodes.slice(0, 2) };
-  expect(comparisonTable(wellObservation, after)).toMatch(
+  expect(formatComparisonTable(wellObservation, after)).toMatch(
     /node3 +before +runs .*\n +after +has left\n/,
   );
 });

@@ -1,14 +1,16 @@
 import { expect, test } from "vitest";
-import { resolveTargets, targetOf } from "../../../../scripts/lab/faults/targets.ts";
+import { parseTarget, resolveTargets } from "../../../../scripts/lab/faults/targets.ts";
 import { down, following, wellObservation, withNode } from "../../commands/fault/observations.ts";
 
 test("role names and node numbers are parsed as targets", () => {
   const words = ["leader", "follower", "all", "2", "node3", "99"];
-  expect(words.map(targetOf)).toEqual(["leader", "follower", "all", 2, 3, 99]);
+  expect(words.map(parseTarget)).toEqual(["leader", "follower", "all", 2, 3, 99]);
 });
 
 test.for(["0", "100", "node", "leaders", "", "-1"])("%j is not a target", (word) => {
-  expect(() => targetOf(word)).toThrow("Expected leader, follower, all, or the number of a node");
+  expect(() => parseTarget(word)).toThrow(
+    "Expected leader, follower, all, or the number of a node",
+  );
 });
 
 test("targets resolve to the nodes that have the role now, without duplicates", () => {

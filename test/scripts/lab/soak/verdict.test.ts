@@ -1,8 +1,13 @@
 import { expect, test } from "vitest";
-import { reportOf } from "../../../../scripts/commands/soak/report.ts";
-import { metricOf } from "../../../../scripts/lab/soak/sampler.ts";
+import { formatReport } from "../../../../scripts/commands/soak/report.ts";
+import { parseMetric } from "../../../../scripts/lab/soak/sampler.ts";
 import { type Sample, series, seriesNames } from "../../../../scripts/lab/soak/series.ts";
-import { accountsOf, findingsOf, isWell, warmUpOf } from "../../../../scripts/lab/soak/verdict.ts";
+import {
+  analyzeSamples,
+  auditWrites,
+  computeWarmUpSeconds,
+  hasPassed,
+} from "../../../../scripts/lab/soak/verdict.ts";
 
 const level = Object.fromEntries(seriesNames.map((name) => [name, 10])) as Record<
   keyof typeof series,
@@ -17,61 +22,61 @@ const samplesOf = (change: (seconds: number) => Partial<Sample>): Sample[] =>
     ...change(seconds),
   }));
 const outcome = { acknowledged: 100, retries: 3, open: 2 };
-const well = accountsOf({ ...outcome, open: 0 }, 5, 105);
+const well = auditWrites({ ...outcome, open: 0 }, 5, 105);
 
 test("a run passes if all series stay level", () => {
-  const findings = findingsOf(
+  const findings = analyzeSamples(
     samplesOf(() => ({})),
     10,
   );
   expect(findings.map(({ name }) => name)).toEqual(seriesNames);
   expect(findings.every(({ grows, drift }) => !grows && drift?.growth === 0)).toBe(true);
-  expect(isWell(findings, well)).toBe(true);
+  expect(hasPassed(findings, well)).toBe(true);
 });
 
 test.each(seriesNames)("%s is reported if it grows beyond its bound, and not below it", (name) => {
   const { growthMax } = series[name];
   const growing = (growth: number) =>
-    findingsOf(
+    analyzeSamples(
       samplesOf((seconds) => ({ [name]: (growth * seconds) / 39 })),
       0,
     );
   const beyond = growing(1.1 * growthMax);
   expect(beyond.filter(({ grows }) => grows).map((finding) => finding.name)).toEqual([name]);
-  expect(isWell(beyond, well)).toBe(false);
-  expect(isWell(growing(0.9 * growthMax), well)).toBe(true);
+  expect(hasPassed(beyond, well)).toBe(false);
+  expect(hasPassed(growing(0.9 * growthMax), well)).toBe(true);
 });
 
 test("samples of a stopped node and missing values are ignored", () => {
-  const findings = findingsOf(
+  const findings = analyzeSamples(
     samplesOf((seconds) => (seconds < 36 ? { pid: null } : { heapMiB: null })),
     0,
   );
   expect(findings.every(({ drift }) => drift === null)).toBe(true);
-  expect(isWell(findings, well)).toBe(true);
+  expect(hasPassed(findings, well)).toBe(true);
 });
 
 test("acknowledged writes must count exactly once, and unacknowledged ones may count", () => {
-  const verdictOf = (after: number) => accountsOf(outcome, 5, after).verdict;
+  const verdictOf = (after: number) => auditWrites(outcome, 5, after).verdict;
   expect(verdictOf(104)).toBe("acknowledged writes are lost");
   expect([105, 106, 107].map(verdictOf)).toEqual(Array(3).fill("each counted once"));
   expect(verdictOf(108)).toBe("writes counted twice");
-  expect(isWell([], accountsOf(outcome, 5, 104))).toBe(false);
-  expect(isWell([], accountsOf(outcome, 5, 108))).toBe(false);
+  expect(hasPassed([], auditWrites(outcome, 5, 104))).toBe(false);
+  expect(hasPassed([], auditWrites(outcome, 5, 108))).toBe(false);
 });
 
 test("the warm-up is a share of a short run, and half an hour of a long one", () => {
-  expect(warmUpOf(20)).toBe(5);
-  expect(warmUpOf(86_400)).toBe(1_800);
+  expect(computeWarmUpSeconds(20)).toBe(5);
+  expect(computeWarmUpSeconds(86_400)).toBe(1_800);
 });
 
 test("the report names the series that grow", () => {
-  const findings = findingsOf(
+  const findings = analyzeSamples(
     samplesOf((seconds) => ({ rssMiB: 10 * seconds })),
     0,
   );
   const run = { seconds: 40, warmUpSeconds: 0, samples: 40, restarts: 0 };
-  const lines = reportOf(run, findings, well).split("\n");
+  const lines = formatReport(run, findings, well).split("\n");
   expect(lines.filter((line) => line.endsWith("GROWS"))).toEqual([
     expect.stringMatching(/^resident memory +node1 .* \+36000 +\+390 +128 +GROWS$/),
   ]);
@@ -80,7 +85,7 @@ test("the report names the series that grow", () => {
 
 test("a metric is read by its whole name", () => {
   const text = "# HELP dstack_cluster_term x\ndstack_cluster_term_b 4\ndstack_cluster_term 3\n";
-  expect(metricOf(text, "term")).toBe(3);
-  expect(metricOf(text, "ter")).toBeNull();
-  expect(metricOf(undefined, "term")).toBeNull();
+  expect(parseMetric(text, "term")).toBe(3);
+  expect(parseMetric(text, "ter")).toBeNull();
+  expect(parseMetric(undefined, "term")).toBeNull();
 });

@@ -3,7 +3,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
-import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { developmentBookCreation } from "../../../../scripts/contracts/deploymentBook.ts";
 import {
   developmentGovernanceCreation,
@@ -30,7 +30,7 @@ afterAll(async () => {
   await Promise.all([anvil?.stop(), simulator?.stop()]);
 });
 
-const endpoint = () => rpcEndpoint(anvil.url, 0, patienceMs);
+const endpoint = () => createRpcEndpoint(anvil.url, 0, patienceMs);
 const readerOf = (contract: string) => membershipReader(endpoint(), contract);
 
 function run(nodeCount: number, contract: string | null): Promise<Deployment> {

@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { openEndpoints } from "../../../../scripts/local/network/endpoints.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
@@ -17,7 +17,7 @@ test("a node's endpoint can be over its limit, still indexing, or late with logs
   const port = await listenLocally(chain);
   const endpoints = await openEndpoints(() => `http://127.0.0.1:${port}`);
   onTestFinished(() => endpoints.close());
-  const { call } = rpcEndpoint(endpoints.urlOf(1), 0, 30_000);
+  const { call } = createRpcEndpoint(endpoints.nodeUrl(1), 0, 30_000);
 
   endpoints.set(1, "over-limit");
   await expect(call("eth_sendRawTransaction", ["0x"])).rejects.toThrow("daily request count");

@@ -58,7 +58,7 @@ test("a link combines the worse delay and the worse loss of its two ends", () =>
   expect(faults.between(1, 2)).toEqual({ ...openLink, delayMs: 300, jitterMs: 40, loss: 0.05 });
   expect(faults.between(3, 1)).toEqual({ ...cut, delayMs: 200 });
   expect(textsOn(faults, 2)).toEqual(["links 300 ms slower", "links lose 5 %"]);
-  faults.mend();
+  faults.heal();
   expect(faults.between(1, 2)).toEqual(openLink);
   expect(textsOn(faults, 2)).toEqual([]);
 });

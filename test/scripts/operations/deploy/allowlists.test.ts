@@ -44,7 +44,7 @@ test("a member that does not report what it runs is at risk only if an allowlist
   const silent = { name: "node2", runs: { unknown: "no answer" } };
   expect(findMembersAtRisk(open, open, [silent])).toEqual([]);
   expect(findMembersAtRisk({ ...open, composeHashes: [] }, open, [silent])).toEqual([
-    expect.stringMatching(/^node2 does not tell what it runs.*--despite-silence$/),
+    expect.stringMatching(/^node2 does not report what it runs.*--despite-silence$/),
   ]);
 });
 

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import {
+  createRpcEndpoint,
   type Endpoint,
   RpcRefusal,
-  rpcEndpoint,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { main } from "../../../../scripts/commands/deploy/main.ts";
 import { readDeployment } from "../../../../scripts/operations/deploy/deployment.ts";
@@ -31,7 +31,7 @@ const verdict = async (at = rpc) => (await checkFinality(at, app))[0];
 
 beforeAll(async () => {
   anvil = await startAnvil({ chainId: 8_453 });
-  rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const places = ["--dir", folder, "--record", join(folder, "none.json")];
   const { text = "" } = await main(["--rehearse", "--rpc", anvil.url, "--members", "1", ...places]);
   options = [...(/npx dstack-cluster deploy (.*)$/.exec(text)?.[1]?.split(" ") ?? []), "--yes"];

@@ -1,7 +1,7 @@
 /** Plans against the real contracts: missing steps, costs, and that a run can continue from any point. */
 import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Endpoint, rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { encodeMembershipCreation } from "../../../../scripts/operations/deploy/creation.ts";
 import type { Address, Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { kmsReader } from "../../../../scripts/operations/deploy/kms.ts";
@@ -29,7 +29,7 @@ let owner: Address;
 beforeAll(async () => {
   anvil = await startAnvil();
   kms = await deployKms(anvil);
-  rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   [owner] = (await anvil.rpc<readonly Address[]>("eth_accounts")) as readonly [Address];
 });
 afterAll(() => anvil?.stop());

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { ballotToSign } from "../../../../node/src/services/governance/ballot.ts";
 import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
 import type { Step } from "../../../../scripts/operations/deploy/planTypes.ts";
@@ -28,7 +28,7 @@ beforeAll(async () => {
 afterAll(() => anvil?.stop());
 
 async function signerAt(priceMax = 10n * gwei, by: Partial<SignerOptions> = { unlocked: account }) {
-  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax });
   if (signer === null) throw new Error("nobody signs");
   const send = () => sendSteps(rpc, [step], { signer, tell: () => undefined }).then(() => "sent");
@@ -78,7 +78,7 @@ test.each<Partial<SignerOptions>>([
   { account: "operator", ledger: true },
   { unlocked: wallet, calldata: true },
 ])("the options %j are refused, because only one signer is allowed", async (both) => {
-  const chain = { rpc: rpcEndpoint(anvil.url, 0, patienceMs), priceMax: gwei };
+  const chain = { rpc: createRpcEndpoint(anvil.url, 0, patienceMs), priceMax: gwei };
   await expect(openSigner({ ...nobody, ...both }, chain)).rejects.toThrow(
     / and --\w+: expected one/,
   );
@@ -108,7 +108,7 @@ test("a keystore signs typed data as the chain does for the same account", async
   const [, keystore = "", , passwordFile = ""] = options;
   const governor = { chainId: 31_337, governor: wallet };
   const vote = { proposal: `${2n ** 256n - 1n}`, side: "for", voter: account, nonce: "0" } as const;
-  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const signedBy = async (by: Partial<SignerOptions>) => {
     const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax: gwei });
     return await signer?.signTyped(ballotToSign(governor, vote));

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { main } from "../../../../scripts/commands/doctor/main.ts";
-import { identityOf } from "../../../../scripts/lib/identity.ts";
+import { identifyProcess } from "../../../../scripts/lib/identity.ts";
 import { checkProcesses } from "../../../../scripts/operations/doctor/local.ts";
 import { checkEngine } from "../../../../scripts/operations/doctor/machine.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
@@ -21,7 +21,7 @@ test("a deployment that is named is never replaced by the local cluster", async 
 });
 
 test("processes missing from the record are reported as ended", () => {
-  const own = identityOf(process.pid) ?? expect.unreachable();
+  const own = identifyProcess(process.pid) ?? expect.unreachable();
   const processes = ["chain", "node1"].map((name) => ({ ...own, name }));
   const nodes = [1, 2].map((number) => ({ number, wallet: null, leaving: false }));
   expect(checkProcesses({ nodes, processes }, { dataDir: "here" })).toMatchObject({

@@ -1,18 +1,18 @@
 import { expect, test } from "vitest";
 import { parseContainers } from "../../../../scripts/lab/containers/project.ts";
-import { docker, failureOf } from "../../../../scripts/target/docker/docker.ts";
+import { describeFailure, docker } from "../../../../scripts/target/docker/docker.ts";
 import { parseInspected } from "../../../../scripts/target/docker/inspect.ts";
 
 test("a failure names the command and includes Docker's last output", () => {
   const stderr = `${"pulling\n".repeat(50)}\nno such service: node7\n`;
-  const failure = failureOf(["compose", "kill", "node7"], stderr, "exit code 1");
+  const failure = describeFailure(["compose", "kill", "node7"], stderr, "exit code 1");
   expect(failure).toMatch(/^docker compose kill node7 failed: pulling\n/);
   expect(failure.split("\n")).toHaveLength(20);
   expect(failure.endsWith("no such service: node7")).toBe(true);
 });
 
 test("a failure without output is reported with its signal", () => {
-  expect(failureOf(["ps"], "\n", "SIGKILL")).toBe("docker ps failed: SIGKILL");
+  expect(describeFailure(["ps"], "\n", "SIGKILL")).toBe("docker ps failed: SIGKILL");
 });
 
 test("a missing Docker installation is reported", async () => {

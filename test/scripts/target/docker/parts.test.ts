@@ -1,8 +1,16 @@
 import { expect, test } from "vitest";
-import type { Description } from "../../../../scripts/target/docker/descriptions.ts";
-import { labels, meshName, nodeIn, partsAmong } from "../../../../scripts/target/docker/parts.ts";
+import type { ContainerDescription } from "../../../../scripts/target/docker/descriptions.ts";
+import {
+  classifyContainers,
+  findNodeContainer,
+  labels,
+  meshName,
+} from "../../../../scripts/target/docker/parts.ts";
 
-function container(service: string, change: Partial<Description> = {}): Description {
+function container(
+  service: string,
+  change: Partial<ContainerDescription> = {},
+): ContainerDescription {
   return {
     name: `p-${service}-1`,
     status: "running",
@@ -26,25 +34,29 @@ const foundation = [container("chain"), container("simulator"), container("set-u
 const whole = [...foundation, container("node10"), container("node2"), container("node1"), clone];
 
 test("nodes are identified by their services, and clones are listed separately", () => {
-  const parts = partsAmong(whole, "p");
+  const parts = classifyContainers(whole, "p");
   expect(parts.nodes.map(({ number }) => number)).toEqual([1, 2, 10]);
   expect(parts.clones.map(({ name, number }) => [name, number])).toEqual([["p-node2-clone", 2]]);
   expect(parts.chain.name).toBe("p-chain-1");
-  expect(meshName(nodeIn(parts, 2))).toBe("node2.mesh");
+  expect(meshName(findNodeContainer(parts, 2))).toBe("node2.mesh");
 });
 
 test("a project that is not a cluster is rejected with the name of the missing service", () => {
-  expect(() => partsAmong([], "p")).toThrow("the compose project p has no container of chain");
-  expect(() => partsAmong([container("chain")], "p")).toThrow("no container of simulator");
+  expect(() => classifyContainers([], "p")).toThrow(
+    "the compose project p has no container of chain",
+  );
+  expect(() => classifyContainers([container("chain")], "p")).toThrow("no container of simulator");
 });
 
 test("an unknown node is rejected with the list of existing nodes", () => {
-  expect(() => nodeIn(partsAmong(whole, "p"), 3)).toThrow(
+  expect(() => findNodeContainer(classifyContainers(whole, "p"), 3)).toThrow(
     "node3 is unknown; expected one of node1, node2, node10",
   );
 });
 
 test("a container that only inherits Compose labels from its image is not a node", () => {
   const guard = { ...container("node1"), name: "agitated", labels: { [labels.service]: "node1" } };
-  expect(partsAmong([guard, ...whole], "p").nodes).toEqual(partsAmong(whole, "p").nodes);
+  expect(classifyContainers([guard, ...whole], "p").nodes).toEqual(
+    classifyContainers(whole, "p").nodes,
+  );
 });

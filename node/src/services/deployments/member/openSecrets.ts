@@ -1,6 +1,6 @@
 /** Decrypts the secrets that owners have sealed to the members. */
 import type { At } from "../../../framework/service.ts";
-import { type Env, openEnv, privateKeyAt } from "../../sealedEnv.ts";
+import { deriveEnvKey, type Env, openEnv } from "../../sealedEnv.ts";
 import { loginOwner, parseRegistry } from "../registry.ts";
 import { templateSchema } from "../spec.ts";
 import type { Deployment } from "../tables.ts";
@@ -43,6 +43,6 @@ export async function buildRegistryAuth(
 /** null if it was sealed to another key, or for another owner. */
 async function tryDecrypt(at: MemberContext, sealed: string, owner: string): Promise<Env | null> {
   const binding = { ...at.chain, service: "deployments", owner } as const;
-  const key = await privateKeyAt(at);
+  const key = await deriveEnvKey(at);
   return openEnv(sealed, key, binding).catch(() => null);
 }

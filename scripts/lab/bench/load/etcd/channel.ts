@@ -5,8 +5,8 @@
 import { connect } from "node:net";
 import {
   decodeHeaders,
+  findHeader,
   type Header,
-  headerOf,
   newTable,
 } from "../../../../../node/src/http/http2/hpack.ts";
 import {
@@ -144,12 +144,12 @@ export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Chan
 }
 
 function settle({ result, received, headers }: Call): void {
-  const status = headerOf(headers, "grpc-status");
+  const status = findHeader(headers, "grpc-status");
   if (status === "0") result.resolve(Buffer.concat(received).subarray(prefixBytes));
   else if (status === undefined) {
     result.reject(new CallError(statuses.unavailable, "the call ended without a status"));
   } else {
-    const message = decodeURIComponent(headerOf(headers, "grpc-message") ?? `status ${status}`);
+    const message = decodeURIComponent(findHeader(headers, "grpc-message") ?? `status ${status}`);
     result.reject(new CallError(Number(status), message));
   }
 }

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { watchResponse } from "../../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode } from "../../../../../node/src/stateMachine/etcd/wire.ts";
-import { becomes } from "../../../../lib/wait.ts";
+import { pollUntil } from "../../../../lib/wait.ts";
 import type { ClosedLoopResult } from "../closedLoop.ts";
 import { summarizeLatencies } from "../openLoop.ts";
 import { runCalls } from "./callLoop.ts";
@@ -42,7 +42,7 @@ export async function runLeases(
   const puts = runCalls({ url: leader, operation: "put", connections, seconds });
   await grantFor(seconds, leader, dueMs);
   const { elapsedSeconds, failed } = await puts;
-  await becomes(() => dueMs.size === 0, ttlSeconds * 1_000 + lateMsMax);
+  await pollUntil(() => dueMs.size === 0, ttlSeconds * 1_000 + lateMsMax);
   watcher.close();
   return {
     perSecond: lateMs.length / elapsedSeconds,

@@ -27,7 +27,7 @@ const tls = {
 const seeds = Array.from({ length: 20 * readWholeNumber("FUZZ_RUNS", 1) }, (_, at) => seed + at);
 
 test.each(seeds)(
-  "every answer that is not cancelled arrives whole, and nothing stays behind: seed %i",
+  "every response that is not cancelled arrives whole, and nothing leaks: seed %i",
   (roundSeed) => {
     const random = randomOf(roundSeed);
     return check(drawPlan(random), random);
@@ -36,7 +36,7 @@ test.each(seeds)(
 );
 
 test.each(["message", "pieces", "http1"] as const)(
-  "an answer larger than the connection's buffer needs no window update to go on: %s",
+  "a response larger than the connection's buffer continues without a window update: %s",
   (kind) => {
     const call: Call = {
       kind,
@@ -82,7 +82,7 @@ async function check(plan: Plan, random: Random): Promise<void> {
     expect({ queue, held, unread }).toEqual({ queue: [], held: null, unread: null });
     expect([wire.waiting.size, wire.waitingBytes, wire.unread.length]).toEqual([0, 0, 0]);
     // A byte that is never consumed would shrink the client's window for good.
-    expect(wire.credit.consumed).toBe(wire.credit.taken);
+    expect(wire.credit.consumed).toBe(wire.credit.received);
   }
   session.destroy();
   await expect.poll(() => open.sockets, patience).toBe(0);

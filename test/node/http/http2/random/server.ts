@@ -9,7 +9,7 @@ import { createServer as createSecureServer, type TlsOptions } from "node:tls";
 import { crc32 } from "node:zlib";
 import { frameMessage } from "../../../../../node/src/http/etcd/messages.ts";
 import { openConnection } from "../../../../../node/src/http/http2/connection.ts";
-import { headerOf, literal } from "../../../../../node/src/http/http2/hpack.ts";
+import { findHeader, literal } from "../../../../../node/src/http/http2/hpack.ts";
 import type { NewCall } from "../../../../../node/src/http/http2/receive.ts";
 import {
   expectBytes,
@@ -72,7 +72,7 @@ export function createPlannedServer({ calls, isSecure }: Plan, tls: TlsOptions):
   function accept(newCalls: readonly NewCall[]): void {
     for (const { stream, headers } of newCalls) {
       streams.push(stream);
-      const { call, answer } = callAt(headerOf(headers, ":path"));
+      const { call, answer } = callAt(findHeader(headers, ":path"));
       if (call.kind === "http1") pass({ stream, headers });
       else answerByStream(stream, call, answer);
     }

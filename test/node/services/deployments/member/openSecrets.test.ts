@@ -2,13 +2,15 @@ import { expect, test } from "vitest";
 import { decryptEnv } from "../../../../../node/src/services/deployments/member/openSecrets.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
 import type { Deployment } from "../../../../../node/src/services/deployments/tables.ts";
-import { type Env, envKey, sealEnv } from "../../../../../node/src/services/sealedEnv.ts";
+import { type Env, sealEnv, serveEnvKey } from "../../../../../node/src/services/sealedEnv.ts";
 
 const chain = { chainId: 31_337, contract: `0x${"c".repeat(40)}`, confirmations: 1 };
 const at = { chain, secret: async () => "11".repeat(32), sign: () => "" };
 
 async function opened(env: Env): Promise<Env> {
-  const { publicKey } = (await (await envKey(at, "deployments")).json()) as { publicKey: string };
+  const { publicKey } = (await (await serveEnvKey(at, "deployments")).json()) as {
+    publicKey: string;
+  };
   const owner = { ...chain, service: "deployments", owner: "web" } as const;
   const sealedEnv = await sealEnv(env, publicKey, owner);
   const spec = deploymentSpec.parse({ image: "web:1", env: { A: "1", B: "2" }, sealedEnv });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Happening, Job } from "../../../../../node/src/services/jobs/schema.ts";
+import type { HistoryEntry, Job } from "../../../../../node/src/services/jobs/schema.ts";
 import { noTotals } from "../../../../../node/src/services/jobs/totals.ts";
 import type { Change, Worker } from "../../../../../node/src/services/market/workers.ts";
 import {
@@ -17,7 +17,7 @@ const claim = (fence: number, invoked: number, job = "j1"): JobClaim => {
   return { job, fence, invoked, returned: invoked + 1 };
 };
 const row = (from: string | null, to: string, event: string) =>
-  ({ from, to, event, worker }) as Happening;
+  ({ from, to, event, worker }) as HistoryEntry;
 const job = (given: Partial<Job>) =>
   ({ id: "j1", creator, worker, endsAt: 20, leaseEndsMs: null, events: 2, ...given }) as Job;
 
@@ -53,7 +53,7 @@ const good: JobHistory = {
 const withBooks = (given: Partial<JobRecords>): JobHistory => {
   return { ...good, books: { ...books, ...given } };
 };
-const withRow = (id: string, its: Happening) =>
+const withRow = (id: string, its: HistoryEntry) =>
   withBooks({ history: new Map([...books.history, [id, its]]) });
 
 const nothing = { violations: [], unknown: [] };
