@@ -7,7 +7,7 @@ import { elapsed } from "../lib/elapsed.ts";
 import { ChangeError } from "../lib/failure.ts";
 import { printLine } from "../lib/terminal.ts";
 import { requestChange } from "../local/control/client.ts";
-import { type ChangeRequest, timeoutSecondsMax } from "../local/control/words.ts";
+import { type ChangeRequest, timeoutSecondsMax } from "../local/control/messages.ts";
 import { nodeName, nodeUrl } from "../target/addresses.ts";
 import { findLocalCluster } from "../target/find.ts";
 import { requireRunningRecord } from "../target/runningCluster.ts";

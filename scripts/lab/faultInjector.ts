@@ -10,7 +10,7 @@
 import type { Contracts } from "../contracts/contracts.ts";
 import { ChangeError } from "../lib/failure.ts";
 import type { Blocks } from "../local/chain/blocks.ts";
-import type { EnvironmentFaultRequest } from "../local/control/words.ts";
+import type { EnvironmentFaultRequest } from "../local/control/messages.ts";
 import { nodeName } from "../target/addresses.ts";
 import type { Observation } from "./observation.ts";
 

@@ -1,5 +1,5 @@
 /** Reads from logs what nodes reported of themselves. */
-import type { Election, NodeExit } from "./subject.ts";
+import type { Election, NodeExit } from "./clusterUnderTest.ts";
 
 export type NodeReports = {
   readonly elections: readonly Election[];

@@ -1,5 +1,5 @@
 /** The state of a cluster as seen from outside, at one moment. */
-import type { FaultLabel } from "../local/control/words.ts";
+import type { FaultLabel } from "../local/control/messages.ts";
 import { fetchStatus, type NodeStatus } from "../local/members/status.ts";
 import { checkHealth } from "../local/node.ts";
 

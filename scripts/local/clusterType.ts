@@ -1,7 +1,7 @@
 import type { RecordedProcess } from "../lib/supervisor.ts";
 import type { Layout } from "../target/layout.ts";
 import type { ClusterRecord } from "../target/record.ts";
-import type { FaultRequest, NodeFaultLabel } from "./control/words.ts";
+import type { FaultRequest, NodeFaultLabel } from "./control/messages.ts";
 import type { ChangeOptions, LeaveOptions } from "./members/changes.ts";
 
 export type Faults = {

@@ -11,8 +11,8 @@ import { judge } from "../../scripts/lab/chaos/judge/judge.ts";
 import { writeReport } from "../../scripts/lab/chaos/report/files.ts";
 import { type Run, run } from "../../scripts/lab/chaos/run.ts";
 import { drawSchedule } from "../../scripts/lab/chaos/schedule/schedule.ts";
-import { startProcesses } from "../../scripts/lab/processes/subject.ts";
-import type { ClusterUnderTest } from "../../scripts/lab/subject.ts";
+import type { ClusterUnderTest } from "../../scripts/lab/clusterUnderTest.ts";
+import { startProcesses } from "../../scripts/lab/processes/start.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 
 const seed = 1;

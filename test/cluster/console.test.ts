@@ -15,7 +15,7 @@ import { startCluster } from "../../scripts/local/launch.ts";
 import {
   type FaultInjectionHandle,
   openFaultInjection,
-} from "../../scripts/local/network/levers.ts";
+} from "../../scripts/local/network/faultInjection.ts";
 import { layoutOf } from "../../scripts/target/layout.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { launchBrowser, noBrowser, seriousIn } from "../support/browser.ts";

@@ -13,7 +13,7 @@ import { fetchBlockNumber } from "../../scripts/local/chain/blocks.ts";
 import {
   type FaultInjectionHandle,
   openFaultInjection,
-} from "../../scripts/local/network/levers.ts";
+} from "../../scripts/local/network/faultInjection.ts";
 import { layoutOf } from "../../scripts/target/layout.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";

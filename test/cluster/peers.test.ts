@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { PeerStatus } from "../../node/src/runtime/nodeApi.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
-import { openFaultInjection } from "../../scripts/local/network/levers.ts";
+import { openFaultInjection } from "../../scripts/local/network/faultInjection.ts";
 import { layoutOf } from "../../scripts/target/layout.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { getJson } from "../support/clients.ts";

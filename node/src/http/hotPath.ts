@@ -9,10 +9,10 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AnyService } from "../framework/anyService.ts";
 import { handleError } from "./app.ts";
 import { getRequestCredentials } from "./etcd/tokens.ts";
-import type { HttpResponse } from "./message/answer.ts";
 import { bodyBytesMax, decodeBody } from "./message/body.ts";
-import { requireAllowedOrigin } from "./message/pages.ts";
+import { requireAllowedOrigin } from "./message/cors.ts";
 import { writeResponse } from "./message/requestId.ts";
+import type { HttpResponse } from "./message/response.ts";
 import { callCommand, type DeclaredCall } from "./routes/calls.ts";
 import type { AppOptions } from "./routes/endpoint.ts";
 

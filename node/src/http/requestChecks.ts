@@ -4,7 +4,7 @@ import type { NodeApi } from "../runtime/nodeApi.ts";
 import type { Count } from "../runtime/ports.ts";
 import { otherPath } from "./app.ts";
 import type { RateLimit } from "./load/rateLimit.ts";
-import { applyCors } from "./message/pages.ts";
+import { applyCors } from "./message/cors.ts";
 import { problemResponse, type RequestError } from "./message/problem.ts";
 import { assignRequestId, writeResponse } from "./message/requestId.ts";
 

@@ -8,12 +8,12 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import type { VerifyWorkload, WorkloadProof } from "../runtime/attestation.ts";
 import { check, requireAllPassed } from "./check.ts";
 import { readEventLog } from "./eventLog.ts";
-import { type EvidenceVerifier, verifyEvidence } from "./judgeEvidence.ts";
 import { keyChecks } from "./keyProof.ts";
 import type { Enclave } from "./own/enclave.ts";
 import { personalHash, publicKeyToAddress, recoverPublicKey } from "./own/wallet.ts";
 import { readPck } from "./quote/pck.ts";
 import { parseQuote, rejected } from "./quote/quote.ts";
+import { type EvidenceVerifier, verifyEvidence } from "./verifyEvidence.ts";
 import { type Cluster, readWorkloadProof, workloadReportData } from "./workload.ts";
 
 /** The returned function throws QuoteError, or ChainError when the contract cannot be read. */

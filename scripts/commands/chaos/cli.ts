@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { allFaults } from "../../lab/chaos/faults/all.ts";
 import type { Fault } from "../../lab/chaos/faults/fault.ts";
-import { unsupportedInContainers } from "../../lab/subject.ts";
+import { unsupportedInContainers } from "../../lab/clusterUnderTest.ts";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import { basePortMax } from "../../target/ports.ts";

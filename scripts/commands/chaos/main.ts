@@ -8,10 +8,14 @@ import { createProgressLine } from "../../lab/chaos/report/progress.ts";
 import { decideVerdict, describeSchedule, formatSummary } from "../../lab/chaos/report/summary.ts";
 import { run } from "../../lab/chaos/run.ts";
 import { drawSchedule, type PlannedFault } from "../../lab/chaos/schedule/schedule.ts";
-import { startContainers } from "../../lab/containers/subject.ts";
-import { startProcesses } from "../../lab/processes/subject.ts";
-import type { Capability, ClusterUnderTest, ClusterUnderTestOptions } from "../../lab/subject.ts";
-import { unsupportedInContainers } from "../../lab/subject.ts";
+import type {
+  Capability,
+  ClusterUnderTest,
+  ClusterUnderTestOptions,
+} from "../../lab/clusterUnderTest.ts";
+import { unsupportedInContainers } from "../../lab/clusterUnderTest.ts";
+import { startContainers } from "../../lab/containers/start.ts";
+import { startProcesses } from "../../lab/processes/start.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { humanStream, printLine } from "../../lib/terminal.ts";
 import { buildReservationMs, findBasePort } from "../../target/ports.ts";

@@ -10,7 +10,7 @@ import type {
 import { parseTarget } from "../../lab/faults/targets.ts";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { readDuration } from "../../lib/duration.ts";
-import { linkDelayMsMax, type RpcBehaviour } from "../../local/control/words.ts";
+import { linkDelayMsMax, type RpcBehaviour } from "../../local/control/messages.ts";
 
 type OnAction = (action: FaultAction) => void;
 

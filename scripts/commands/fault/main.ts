@@ -2,8 +2,8 @@
 
 import type { Breakable } from "../../lab/faultInjector.ts";
 import type { FaultAction } from "../../lab/faults/action.ts";
-import { executeFault } from "../../lab/faults/carryOut.ts";
 import { collectElection, formatStep, watchForNewLeader } from "../../lab/faults/election.ts";
+import { executeFault } from "../../lab/faults/executeFault.ts";
 import { openCluster } from "../../lab/faults/open.ts";
 import {
   type ExpectedState,

@@ -9,7 +9,7 @@ import { printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
 import { fetchIdentities } from "../../local/members/identities.ts";
-import type { FaultInjectionHandle } from "../../local/network/levers.ts";
+import type { FaultInjectionHandle } from "../../local/network/faultInjection.ts";
 import { layoutOf } from "../../target/layout.ts";
 import { get } from "../../target/request.ts";
 import { stopCommand, whereText } from "../../target/runningCluster.ts";
@@ -166,7 +166,7 @@ async function leversFor(
   { dataDir }: StartOptions,
   report: (line: string) => void,
 ): Promise<FaultInjectionHandle> {
-  const { openLevers: openFaultInjection } = await import("../../local/network/levers.ts");
+  const { openLevers: openFaultInjection } = await import("../../local/network/faultInjection.ts");
   return openLevers(layoutOf(dataDir), report);
 }
 

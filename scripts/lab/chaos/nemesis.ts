@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { reasonOf } from "../../lib/failure.ts";
 import { randomOf } from "../../lib/random.ts";
 import { pollUntil } from "../../lib/wait.ts";
-import type { ClusterUnderTest } from "../subject.ts";
+import type { ClusterUnderTest } from "../clusterUnderTest.ts";
 import type { LongReadClient } from "./clients/longReadClient.ts";
 import type { FaultContext } from "./faults/fault.ts";
 import type { Recorder } from "./history.ts";

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { randomOf } from "../../lib/random.ts";
 import { pollUntil } from "../../lib/wait.ts";
-import { type ClusterUnderTest, type NodeUnderTest, unseen } from "../subject.ts";
+import { type ClusterUnderTest, type NodeUnderTest, unseen } from "../clusterUnderTest.ts";
 import { call } from "./clients/call.ts";
 import { incrementOnce, runClient } from "./clients/client.ts";
 import { type DeploymentClient, startDeploymentClient } from "./clients/deploymentClient.ts";

@@ -11,7 +11,7 @@ import { z } from "zod";
 import { clockFileName, clockPreload, clockVariable } from "../../local/network/clocks.ts";
 import { host } from "../../target/ports.ts";
 import { conditionFileName, diskPreload, diskVariable } from "../diskFaults/conditions.ts";
-import { type ContainerLayout, listLinks, meshAlias, type NodeLayout } from "./place.ts";
+import { type ContainerLayout, listLinks, meshAlias, type NodeLayout } from "./layout.ts";
 import { engineGroup, engineSocket } from "./workloads.ts";
 
 const volumeSchema = z.looseObject({ source: z.string(), target: z.string() });

@@ -1,8 +1,8 @@
 /** Faults that docker can cause on the links of containers, and why it can cause no more. */
 
 import { ChangeError } from "../../lib/failure.ts";
-import type { EnvironmentFaultRequest, FaultLabel } from "../../local/control/words.ts";
-import { cutOffMark } from "../../local/control/words.ts";
+import type { EnvironmentFaultRequest, FaultLabel } from "../../local/control/messages.ts";
+import { cutOffMark } from "../../local/control/messages.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { type ClusterContainers, meshName, type NodeContainer } from "../../target/docker/parts.ts";
 import type { Breakable } from "../faultInjector.ts";

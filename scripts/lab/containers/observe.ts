@@ -3,7 +3,7 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { fetchBlockNumber } from "../../local/chain/blocks.ts";
 import { clonedMark } from "../../local/control/faults.ts";
-import type { FaultLabel } from "../../local/control/words.ts";
+import type { FaultLabel } from "../../local/control/messages.ts";
 import type { ContainerDescription } from "../../target/docker/descriptions.ts";
 import { docker } from "../../target/docker/docker.ts";
 import { type ClusterContainers, type NodeContainer, paths } from "../../target/docker/parts.ts";

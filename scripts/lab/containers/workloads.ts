@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { docker } from "../../target/docker/docker.ts";
-import type { Workloads } from "../subject.ts";
+import type { Workloads } from "../clusterUnderTest.ts";
 
 /** Nodes see it at this path as well. */
 export const engineSocket = "/var/run/docker.sock";

@@ -1,5 +1,5 @@
 /** The faults that a person can ask for. */
-import type { RpcBehaviour } from "../../local/control/words.ts";
+import type { RpcBehaviour } from "../../local/control/messages.ts";
 
 /** A node by its number, or by its role at that moment. */
 export type Target = number | "leader" | "follower" | "all";

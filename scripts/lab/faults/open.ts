@@ -1,7 +1,7 @@
 /** Opens the running cluster that `fault` or `status` is about. */
 
 import { requestChange, requestNotes } from "../../local/control/client.ts";
-import type { FaultRequest } from "../../local/control/words.ts";
+import type { FaultRequest } from "../../local/control/messages.ts";
 import { findLocalCluster } from "../../target/find.ts";
 import type { Breakable } from "../faultInjector.ts";
 import { openProcesses } from "../processes/processes.ts";

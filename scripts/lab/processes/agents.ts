@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { ChangeError } from "../../lib/failure.ts";
-import type { FaultRequest, NodeFaultLabel } from "../../local/control/words.ts";
+import type { FaultRequest, NodeFaultLabel } from "../../local/control/messages.ts";
 import { agentsName } from "../../local/nodes.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { guestSocket, type Layout } from "../../target/layout.ts";

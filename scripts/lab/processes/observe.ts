@@ -4,7 +4,7 @@ import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { isRunning } from "../../lib/identity.ts";
 import { isStopped } from "../../lib/stopped.ts";
 import { fetchBlockNumber } from "../../local/chain/blocks.ts";
-import type { NodeFaultLabel } from "../../local/control/words.ts";
+import type { NodeFaultLabel } from "../../local/control/messages.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
 import { guestSocket } from "../../target/layout.ts";
 import type { ClusterRecord } from "../../target/record.ts";

@@ -14,7 +14,7 @@ import { pollUntil } from "../../lib/wait.ts";
 import { createBlockControls, handOver } from "../../local/chain/blocks.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { fetchStatus } from "../../local/members/status.ts";
-import { cloneDisk, cloneUrl } from "../../local/network/levers.ts";
+import { cloneDisk, cloneUrl } from "../../local/network/faultInjection.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
 import type { Layout } from "../../target/layout.ts";
 import { requireRunningRecord } from "../../target/runningCluster.ts";

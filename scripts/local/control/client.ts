@@ -9,7 +9,7 @@ import {
   type ChangeResponse,
   type NodeFaultLabel,
   parseResponse,
-} from "./words.ts";
+} from "./messages.ts";
 
 /**
  * Resolves once the change is done.

@@ -6,7 +6,7 @@ import type { Supervisor } from "../../lib/supervisor.ts";
 import { nodeName } from "../../target/addresses.ts";
 import type { Cluster, Faults } from "../clusterType.ts";
 import type { FaultInjection } from "./injectors.ts";
-import type { FaultLabel, FaultRequest, NodeFaultLabel } from "./words.ts";
+import type { FaultLabel, FaultRequest, NodeFaultLabel } from "./messages.ts";
 
 type ClusterControls = Pick<
   Cluster,

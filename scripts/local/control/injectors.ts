@@ -1,6 +1,6 @@
 /** The means by which faults are injected into a local cluster. */
 import type { Command } from "../../lib/child.ts";
-import type { EnvironmentFaultRequest, FaultLabel } from "./words.ts";
+import type { EnvironmentFaultRequest, FaultLabel } from "./messages.ts";
 
 /** The levers that a start with `--faults` has put into the nodes' path, and into their processes. */
 export type FaultInjection = {

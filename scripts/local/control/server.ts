@@ -7,7 +7,7 @@ import { createServer, type Socket } from "node:net";
 import { reasonOf } from "../../lib/failure.ts";
 import type { Faults } from "../clusterType.ts";
 import type { ChangeOptions, Changes } from "../members/changes.ts";
-import { type ChangeRequest, type ChangeResponse, parseRequest } from "./words.ts";
+import { type ChangeRequest, type ChangeResponse, parseRequest } from "./messages.ts";
 
 /** The handlers that execute the requests. */
 export type RequestHandlers = { readonly changes: Changes; readonly faults: Faults };

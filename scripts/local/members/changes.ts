@@ -8,7 +8,7 @@ import { createNodeLogger, type WaitLimits } from "./change.ts";
 import { createDepartures, type Departure, type Departures } from "./departures.ts";
 import { join } from "./join.ts";
 import { createOperator } from "./operator.ts";
-import { addRecordedNode, requireNode } from "./roll.ts";
+import { addRecordedNode, requireNode } from "./recordedNodes.ts";
 import { requireToken } from "./token.ts";
 
 export type ChangeOptions = {

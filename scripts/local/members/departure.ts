@@ -12,7 +12,7 @@ import type { Context } from "../context.ts";
 import { endWorkloads } from "../workloads.ts";
 import { agentServiceName, type MemberChange, pollIntervalMs } from "./change.ts";
 import { createOperator, type Operator } from "./operator.ts";
-import { removeRecordedNode, requireNode, updateRecordedNode } from "./roll.ts";
+import { removeRecordedNode, requireNode, updateRecordedNode } from "./recordedNodes.ts";
 import { fetchStatus, hasCommittedInMandate, isLive } from "./status.ts";
 
 const graceMs = 3_500;

@@ -11,7 +11,7 @@ import { serves } from "../node.ts";
 import { blockDelayMs, startAgents, startNode, startTimeoutMs } from "../nodes.ts";
 import { agentServiceName, type MemberChange, pollIntervalMs, type WaitLimits } from "./change.ts";
 import { createOperator } from "./operator.ts";
-import { removeRecordedNode, updateRecordedNode } from "./roll.ts";
+import { removeRecordedNode, updateRecordedNode } from "./recordedNodes.ts";
 import { fetchLag, fetchStatus, isLive, type NodeStatus } from "./status.ts";
 
 const graceMs = 3_500;

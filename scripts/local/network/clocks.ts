@@ -6,7 +6,7 @@ import { makeFolder } from "../../../node/src/folder.ts";
 import type { Command } from "../../lib/child.ts";
 import { signedDuration } from "../../lib/duration.ts";
 import { nodeName } from "../../target/addresses.ts";
-import type { FaultLabel } from "../control/words.ts";
+import type { FaultLabel } from "../control/messages.ts";
 
 export type Clocks = {
   adapt(number: number, command: Command): Command;

@@ -2,7 +2,7 @@
 
 import type { Command } from "../../lib/child.ts";
 import { host } from "../../target/ports.ts";
-import type { FaultLabel, RpcBehaviour } from "../control/words.ts";
+import type { FaultLabel, RpcBehaviour } from "../control/messages.ts";
 import { createLie } from "./lies.ts";
 import { lateLogs, overDailyLimit, stillIndexing } from "./providers.ts";
 import { type RpcMode, startRpcProxy } from "./rpcProxy.ts";

@@ -1,8 +1,8 @@
 /** The faults of the links between nodes. Each direction combines the faults of its two ends. */
 
 import { nodeName } from "../../target/addresses.ts";
-import type { FaultLabel } from "../control/words.ts";
-import { cutOffMark } from "../control/words.ts";
+import type { FaultLabel } from "../control/messages.ts";
+import { cutOffMark } from "../control/messages.ts";
 import { type LinkState, openLink } from "./link.ts";
 
 const unheardMark: FaultLabel = { text: "not heard", hampers: true };

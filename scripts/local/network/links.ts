@@ -10,10 +10,10 @@ import { nodeName } from "../../target/addresses.ts";
 import { host, nodePortsOf } from "../../target/ports.ts";
 import type { ClusterRecord } from "../../target/record.ts";
 import { cloneName } from "../control/faults.ts";
-import type { FaultLabel } from "../control/words.ts";
+import type { FaultLabel } from "../control/messages.ts";
 import { createLinkFaults, type LinkFaults } from "./linkFaults.ts";
-import { findSocketOwner } from "./owner.ts";
 import { startPeerProxy } from "./peerProxy.ts";
+import { findSocketOwner } from "./socketOwner.ts";
 
 export type Links = {
   /** Puts the node behind the proxy, from its start on. */

@@ -1,5 +1,5 @@
 /** Adds to our responses the field names and formats that VeriFrame and Fog Compute clients read. */
-import { inBothCases } from "../../../node/src/http/routes/snakeCaseAnswers.ts";
+import { inBothCases } from "../../../node/src/http/routes/snakeCaseResponses.ts";
 import type { ChainEvent } from "../../../node/src/services/events/tables.ts";
 import type { toJobView } from "../../../node/src/services/jobs/views.ts";
 import type { Worker } from "../../../node/src/services/market/workers.ts";

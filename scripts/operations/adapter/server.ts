@@ -16,7 +16,7 @@ import { CallError, RefusedError } from "../../../node/client/errors.ts";
 import { readBody } from "../../../node/src/http/message/body.ts";
 import { JsonError, parseSteps } from "../../../node/src/http/message/parse.ts";
 import { problemResponse, RequestError } from "../../../node/src/http/message/problem.ts";
-import { inBothCases } from "../../../node/src/http/routes/snakeCaseAnswers.ts";
+import { inBothCases } from "../../../node/src/http/routes/snakeCaseResponses.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";

@@ -13,7 +13,7 @@ import {
   readBlock,
 } from "../../../node/src/chain/contract/contractReader.ts";
 import { identifyContract, wrongContract } from "../../../node/src/chain/contract/version.ts";
-import { readWithQuorum } from "../../../node/src/chain/endpoints/agree.ts";
+import { readWithQuorum } from "../../../node/src/chain/endpoints/quorumRead.ts";
 import {
   type Endpoint,
   hexNumber,

@@ -7,9 +7,9 @@ import { guestMethod } from "../methods/guest.ts";
 import type { Method } from "../methods/method.ts";
 import { tappdMethod } from "../methods/tappd.ts";
 import { RefusedRequest } from "../refusal.ts";
-import { rawRefusal, sendNotFound, sendRefusal, sendResult } from "./answer.ts";
 import { readBody } from "./body.ts";
 import { jsonFields, queryFields } from "./fields.ts";
+import { rawRefusal, sendNotFound, sendRefusal, sendResult } from "./response.ts";
 
 /** Which of the two services a listener serves. Their paths do not collide. */
 export type Service = "guest" | "tappd";

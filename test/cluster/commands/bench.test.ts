@@ -1,6 +1,6 @@
 import { readFileSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { canFindSocketOwners } from "../../../scripts/local/network/owner.ts";
+import { canFindSocketOwners } from "../../../scripts/local/network/socketOwner.ts";
 import { attempt } from "../../support/commandLine.ts";
 
 test("a short run measures every load, a failover and the members", async () => {

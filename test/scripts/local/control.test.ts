@@ -7,8 +7,8 @@ import { ChangeError } from "../../../scripts/lib/failure.ts";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import type { Faults } from "../../../scripts/local/clusterType.ts";
 import { requestChange, requestNotes } from "../../../scripts/local/control/client.ts";
+import type { FaultRequest } from "../../../scripts/local/control/messages.ts";
 import { type Control, openControl } from "../../../scripts/local/control/server.ts";
-import type { FaultRequest } from "../../../scripts/local/control/words.ts";
 import type { Changes } from "../../../scripts/local/members/changes.ts";
 import {
   controlSocket,

@@ -10,7 +10,7 @@ import { memberId } from "../../consensus/state/ids.ts";
 import type { Admission, ReadAdmission } from "../../runtime/attestation.ts";
 import type { Block } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
-import { readWithQuorum } from "../endpoints/agree.ts";
+import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import type { Endpoint } from "../endpoints/rpc.ts";
 import { readNewestBlock } from "./contractReader.ts";
 import { createViewCalls, type ViewCalls } from "./viewCalls.ts";

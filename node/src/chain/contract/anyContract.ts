@@ -1,6 +1,6 @@
 /** Read-only calls of contracts other than the cluster's, such as wallets. */
 import type { CallContract } from "../../walletSignature.ts";
-import { readWithQuorum } from "../endpoints/agree.ts";
+import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { classifyError, type Endpoint } from "../endpoints/rpc.ts";
 
 /** An unauthenticated client chooses the contract, and endpoints charge for its work. */

@@ -1,6 +1,6 @@
 /** Whether a mandate is confirmed: it has enough blocks that the chain is not expected to revert it. */
 import type { Log } from "../../runtime/ports.ts";
-import { readWithQuorum } from "../endpoints/agree.ts";
+import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { type Endpoint, RpcRefusal } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
 import { type ContractReader, mandateKey, type Snapshot } from "./contractReader.ts";

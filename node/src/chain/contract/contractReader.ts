@@ -17,7 +17,7 @@ import {
 import { createRoster } from "../../consensus/state/roster.ts";
 import type { Block, ChainView, MemberRecord } from "../../runtime/ports.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
-import { lagRetryDelaysMs } from "../endpoints/machines.ts";
+import { lagRetryDelaysMs } from "../endpoints/retries.ts";
 import { type Endpoint, hexCount, parseResult } from "../endpoints/rpc.ts";
 import { unreachable } from "../errors.ts";
 import { createViewCalls, hexSchema } from "./viewCalls.ts";

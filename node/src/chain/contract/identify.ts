@@ -2,7 +2,7 @@
 
 import { retry } from "../../runtime/lib/retry.ts";
 import type { Log } from "../../runtime/ports.ts";
-import { readWithQuorum } from "../endpoints/agree.ts";
+import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { type Endpoint, hexCount, hexText, parseResult } from "../endpoints/rpc.ts";
 import { ChainError, unreachable } from "../errors.ts";
 import type { ContractReader } from "./contractReader.ts";

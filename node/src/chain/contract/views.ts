@@ -1,6 +1,6 @@
 /** The contract's state, as a quorum of endpoints reports it. */
 import type { ChainView } from "../../runtime/ports.ts";
-import { readWithQuorum, type Settled } from "../endpoints/agree.ts";
+import { readWithQuorum, type Settled } from "../endpoints/quorumRead.ts";
 import { type ConfirmationOptions, createConfirmationCheck } from "./confirmation.ts";
 import { mandateKey, type Snapshot } from "./contractReader.ts";
 

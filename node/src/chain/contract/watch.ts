@@ -3,7 +3,7 @@
 import { createWakeablePause } from "../../runtime/lib/wakeablePause.ts";
 import type { Chain, ChainView } from "../../runtime/ports.ts";
 import { ChainError } from "../errors.ts";
-import { createPollInterval, fastPollMs } from "./cadence.ts";
+import { createPollInterval, fastPollMs } from "./pollInterval.ts";
 
 export type Watch = {
   /**

@@ -1,7 +1,7 @@
 /** Logs when an endpoint fails or disagrees with the others, once, and again when that is over. */
 import type { Count, Log } from "../../runtime/ports.ts";
 import type { Snapshot } from "../contract/contractReader.ts";
-import type { Settled } from "./agree.ts";
+import type { Settled } from "./quorumRead.ts";
 
 export type Disagreements = {
   /** Call this with the result of every read. */

@@ -1,8 +1,8 @@
 /** Uses several endpoints as one: calls stay with an endpoint until it cannot respond. */
 import { ChainError, unreachable } from "../errors.ts";
-import { describeEndpointError } from "./agree.ts";
-import { retryWhileBusy } from "./machines.ts";
+import { describeEndpointError } from "./quorumRead.ts";
 import type { RefusalKind } from "./refusals.ts";
+import { retryWhileBusy } from "./retries.ts";
 import { classifyError, type Endpoint, RpcRefusal } from "./rpc.ts";
 
 export type Endpoints = {

@@ -12,8 +12,8 @@ import { waitForResponse } from "../../runtime/calls/httpResponse.ts";
 import { countJsonValues } from "../../runtime/lib/jsonValues.ts";
 import { printable } from "../../runtime/lib/printable.ts";
 import { ChainError, truncateMessage, unreachable } from "../errors.ts";
-import { type TakeItem, takeItems } from "./items.ts";
 import { classifyRefusal, type RefusalKind, type RpcErrorDetails } from "./refusals.ts";
+import { type TakeItem, takeItems } from "./streamedList.ts";
 
 /** The endpoint responded with an error. */
 export class RpcRefusal extends Error {

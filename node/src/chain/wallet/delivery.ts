@@ -5,7 +5,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { allFailedError, type Endpoints, failover, isFinal } from "../endpoints/failover.ts";
-import { retryWhileBusy } from "../endpoints/machines.ts";
+import { retryWhileBusy } from "../endpoints/retries.ts";
 import { classifyError, type Endpoint, hexCount } from "../endpoints/rpc.ts";
 import type { Sent } from "./unmined.ts";
 

@@ -3,7 +3,7 @@
  * endpoint nor a retry can raise.
  */
 import { z } from "zod";
-import { readWithQuorum } from "../endpoints/agree.ts";
+import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { type Endpoint, hexPrice, parseResult } from "../endpoints/rpc.ts";
 import type { Fees } from "../signed/envelope.ts";
 

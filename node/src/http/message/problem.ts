@@ -8,7 +8,7 @@ import { printable } from "../../runtime/lib/printable.ts";
 import type { CallFault } from "../../runtime/ports.ts";
 import type { ProofFault } from "../../runtime/proofs/proofs.ts";
 import type { ReceiptFault } from "../../runtime/proofs/receipts.ts";
-import type { HttpResponse } from "./answer.ts";
+import type { HttpResponse } from "./response.ts";
 
 /** The client's mistakes. The error's message says what was wrong, and what was expected. */
 export type RequestFault =

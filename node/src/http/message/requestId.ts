@@ -1,8 +1,8 @@
 /** `X-Request-Id`: one id for a request in its response, in the log and in the program that called this node. */
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { contentHeaders, type HttpResponse } from "./answer.ts";
 import { problemType } from "./problem.ts";
+import { contentHeaders, type HttpResponse } from "./response.ts";
 
 const header = "x-request-id";
 /** Characters that a URN may have, and that are harmless in a log. */

@@ -1,6 +1,6 @@
 /** Describes aliases for OpenAPI: the input of the routes behind them, under the names that their clients use. */
 import type { Alias, AliasTarget } from "../../framework/alias.ts";
-import { jsonType } from "../message/answer.ts";
+import { jsonType } from "../message/response.ts";
 
 type Schema = Json & { readonly properties?: Json; readonly required?: readonly string[] };
 

@@ -8,10 +8,10 @@ import { formatProblem, isRefusal } from "../../framework/refusal.ts";
 import { fillRouteParams, parseRoute } from "../../framework/route.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { commandBytesMax } from "../../stateMachine/limits.ts";
-import { type HttpResponse, jsonResponseInSteps } from "../message/answer.ts";
 import { readBody, tooLarge } from "../message/body.ts";
 import { parseJsonBody } from "../message/jsonBody.ts";
 import { problemType, RequestError } from "../message/problem.ts";
+import { type HttpResponse, jsonResponseInSteps } from "../message/response.ts";
 import { callCommand, type DeclaredCall, unlessTooDeep } from "./calls.ts";
 import {
   type Bindings,

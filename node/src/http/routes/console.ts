@@ -7,8 +7,8 @@
 import { readFileSync } from "node:fs";
 import { quoted } from "../../errors.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
-import type { HttpResponse } from "../message/answer.ts";
 import { RequestError } from "../message/problem.ts";
+import type { HttpResponse } from "../message/response.ts";
 
 /** Listed one by one: a release contains the listed files, and no others are ever served. */
 const files = {

@@ -10,8 +10,8 @@ import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { quoted } from "../../errors.ts";
-import type { HttpResponse } from "../message/answer.ts";
 import { RequestError } from "../message/problem.ts";
+import type { HttpResponse } from "../message/response.ts";
 
 const script = "text/javascript; charset=utf-8";
 const style = "text/css; charset=utf-8";

@@ -15,7 +15,6 @@ import type { Steps } from "../../store/steps.ts";
 import { createDenialHandler, createReadFilter, readCallerRights } from "../auth/caller.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser, getCertificateExpiryMs } from "../credentials/certificate.ts";
-import { type HttpResponse, jsonResponse, textResponse } from "../message/answer.ts";
 import { readBody } from "../message/body.ts";
 import { readFields, readStringFields } from "../message/jsonBody.ts";
 import { RequestError } from "../message/problem.ts";
@@ -26,6 +25,7 @@ import {
   readInteger,
   readQuery,
 } from "../message/query.ts";
+import { type HttpResponse, jsonResponse, textResponse } from "../message/response.ts";
 import { computeAddedFields, withAddedFields } from "./addedFields.ts";
 import { consoleFileResponse, consolePageResponse, wantsPage } from "./console.ts";
 import { docsFile, swaggerUi } from "./docs.ts";

@@ -8,8 +8,8 @@ import type { Alias } from "../../framework/alias.ts";
 import type { AnyService, Call } from "../../framework/anyService.ts";
 import { isWrite } from "../../framework/rights.ts";
 import { serviceKey } from "../../framework/tables.ts";
-import { jsonType } from "../message/answer.ts";
 import { problemType } from "../message/problem.ts";
+import { jsonType } from "../message/response.ts";
 import { describeAlias, type Json, type OperationSchema } from "./aliasDocs.ts";
 import { consistencyLevels } from "./calls.ts";
 

@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Context } from "hono";
 import type { Summary } from "../../framework/summary.ts";
 import { explainNullFields } from "../../runtime/report/live.ts";
-import { jsonResponse } from "../message/answer.ts";
+import { jsonResponse } from "../message/response.ts";
 import type { Bindings, Endpoint } from "./endpoint.ts";
 
 type FetchHandler = (request: Request, env: Bindings["Bindings"]) => Response | Promise<Response>;

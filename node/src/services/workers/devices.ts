@@ -2,7 +2,7 @@
 import { type Rows, type Service, z } from "../../framework/service.ts";
 import type { Worker } from "../market/workers.ts";
 import { authenticateCall, signatureFields } from "../signed.ts";
-import { page, type WorkerTables, type workerTables } from "./books.ts";
+import { page, type WorkerTables, type workerTables } from "./tables.ts";
 
 const hourMs = 3_600_000;
 const open = true;

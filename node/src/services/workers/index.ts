@@ -11,8 +11,8 @@ import { changesOnly, historyQuery, paginate } from "../jobs/views.ts";
 import { updateReputation } from "../market/reputation.ts";
 import { amount, announced, capabilities, type Worker } from "../market/workers.ts";
 import { address, authenticateCall, signatureFields } from "../signed.ts";
-import { count, page, type WorkerTables, workerTables } from "./books.ts";
 import { type HandleHeartbeat, heartbeatBody, withDevices } from "./devices.ts";
+import { count, page, type WorkerTables, workerTables } from "./tables.ts";
 import { isOnline, leaseMs, toWorkerView, type WorkerView } from "./view.ts";
 
 const deleteAfterMs = 600_000;

@@ -6,8 +6,8 @@
 
 import { StartError } from "../../../lib/failure.ts";
 import { openLink } from "../../../local/network/link.ts";
-import { canFindSocketOwners, findSocketOwner } from "../../../local/network/owner.ts";
 import { startPeerProxy } from "../../../local/network/peerProxy.ts";
+import { canFindSocketOwners, findSocketOwner } from "../../../local/network/socketOwner.ts";
 import { host } from "../../../target/ports.ts";
 
 export type PeerNetwork = {

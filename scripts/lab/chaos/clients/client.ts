@@ -5,7 +5,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import type { Random } from "../../../lib/random.ts";
-import type { NodeUnderTest } from "../../subject.ts";
+import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import type { Operation, OperationKind, Recorder } from "../history.ts";
 import { type Call, call, type Reply } from "./call.ts";
 

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { pollUntil } from "../../../lib/wait.ts";
-import type { NodeUnderTest, Workloads } from "../../subject.ts";
+import type { NodeUnderTest, Workloads } from "../../clusterUnderTest.ts";
 import type { DeploymentHistory } from "../judge/deploymentHistory.ts";
 import type { HealthCheck } from "../observe/health.ts";
 import { type Call, call, type Reply } from "./call.ts";

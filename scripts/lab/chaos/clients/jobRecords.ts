@@ -7,7 +7,7 @@ import { totals } from "../../../../node/src/services/jobs/totals.ts";
 import { change, worker } from "../../../../node/src/services/market/workers.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { keyAfter, prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
-import { type NodeUnderTest, type Unobserved, unseen } from "../../subject.ts";
+import { type NodeUnderTest, type Unobserved, unseen } from "../../clusterUnderTest.ts";
 import type { JobRecords } from "../judge/jobHistory.ts";
 import { callEtcd } from "./etcd.ts";
 

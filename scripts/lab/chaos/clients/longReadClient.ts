@@ -10,7 +10,7 @@ import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
 import type { Random } from "../../../lib/random.ts";
 import { pollUntil } from "../../../lib/wait.ts";
-import type { NodeUnderTest } from "../../subject.ts";
+import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import type { LongRead } from "../judge/longReads.ts";
 import { callEtcd } from "./etcd.ts";
 

@@ -9,7 +9,7 @@ import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../../node/src/store/keyspace.ts";
 import type { Random } from "../../../lib/random.ts";
 import { pollUntil } from "../../../lib/wait.ts";
-import type { NodeUnderTest } from "../../subject.ts";
+import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import { type Changes, createChanges, toEvent, type WatchCursor } from "../judge/changes.ts";
 import type { Lease } from "../judge/leases.ts";
 import type { StoredKey, StoreHistory, StoreOperation } from "../judge/storeHistory.ts";

@@ -1,6 +1,6 @@
 /** Faults of the chain, of its responses to nodes, and of the guest agents. */
 import { pollUntil } from "../../../lib/wait.ts";
-import type { EnvironmentFaultRequest } from "../../../local/control/words.ts";
+import type { EnvironmentFaultRequest } from "../../../local/control/messages.ts";
 import { lieNames } from "../../../local/network/lies.ts";
 import { always, atFollowers, type Fault, type FaultContext, never, otherNodes } from "./fault.ts";
 

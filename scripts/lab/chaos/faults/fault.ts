@@ -1,8 +1,8 @@
 /** Defines a fault: how it is injected into the cluster under test, and how it is healed. */
 import type { Random } from "../../../lib/random.ts";
-import type { EnvironmentFaultRequest } from "../../../local/control/words.ts";
+import type { EnvironmentFaultRequest } from "../../../local/control/messages.ts";
 import { firstNumbers } from "../../../target/ports.ts";
-import type { Capability, ClusterUnderTest } from "../../subject.ts";
+import type { Capability, ClusterUnderTest } from "../../clusterUnderTest.ts";
 import type { LongReadClient } from "../clients/longReadClient.ts";
 
 /** Relative to the leader at the time of the injection; `follower 1` is the node after the leader. */

@@ -1,5 +1,5 @@
 /** All the evidence that a run is judged by. */
-import type { Election, NodeExit, Unobserved } from "../../subject.ts";
+import type { Election, NodeExit, Unobserved } from "../../clusterUnderTest.ts";
 import type { StoreEvidence } from "../clients/storeClients.ts";
 import type { Operation } from "../history.ts";
 import type { FaultRecord } from "../nemesis.ts";

@@ -2,7 +2,7 @@
 import type { HistoryEntry, Job } from "../../../../node/src/services/jobs/schema.ts";
 import type { Totals } from "../../../../node/src/services/jobs/totals.ts";
 import type { Change, Worker } from "../../../../node/src/services/market/workers.ts";
-import type { Unobserved } from "../../subject.ts";
+import type { Unobserved } from "../../clusterUnderTest.ts";
 import { type Findings, onlyViolations } from "./findings.ts";
 import { findFlagViolations } from "./flagHistory.ts";
 

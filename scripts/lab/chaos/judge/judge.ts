@@ -1,6 +1,6 @@
 /** Judges a run by pure functions of what was recorded. */
 
-import type { Election, NodeExit } from "../../subject.ts";
+import type { Election, NodeExit } from "../../clusterUnderTest.ts";
 import { isWrite, type Operation } from "../history.ts";
 import {
   findOrderViolations,

@@ -2,7 +2,7 @@
 
 import { pollUntil } from "../../../lib/wait.ts";
 import { serves, whyNotServing } from "../../../local/node.ts";
-import type { NodeUnderTest } from "../../subject.ts";
+import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import type { Recorder } from "../history.ts";
 
 export type HealthCheck = {

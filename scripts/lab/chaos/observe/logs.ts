@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
-import type { NodeUnderTest, Unobserved } from "../../subject.ts";
+import type { NodeUnderTest, Unobserved } from "../../clusterUnderTest.ts";
 import { call } from "../clients/call.ts";
 
 export type LogEntry = {

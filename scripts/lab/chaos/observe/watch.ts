@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
-import type { NodeUnderTest } from "../../subject.ts";
+import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import { call } from "../clients/call.ts";
 
 export type Sample = {

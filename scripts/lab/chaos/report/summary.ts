@@ -1,6 +1,6 @@
 /** Formats the results of a run for people. */
 import { columns } from "../../../lib/columns.ts";
-import type { NodeUnderTest } from "../../subject.ts";
+import type { NodeUnderTest } from "../../clusterUnderTest.ts";
 import { describeAvailability } from "../judge/deploymentHistory.ts";
 import type { Finding, Judgement } from "../judge/judge.ts";
 import type { Run } from "../run.ts";

@@ -1,8 +1,8 @@
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { jsonResponse } from "../../../../node/src/http/message/answer.ts";
 import { problemResponse, problems } from "../../../../node/src/http/message/problem.ts";
+import { jsonResponse } from "../../../../node/src/http/message/response.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
 import type { ReceiptFault } from "../../../../node/src/runtime/proofs/receipts.ts";

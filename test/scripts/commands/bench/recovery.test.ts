@@ -11,8 +11,8 @@ import { measureRecovery } from "../../../../scripts/lab/bench/recovery/measure.
 import { openPeerNetwork } from "../../../../scripts/lab/bench/recovery/network.ts";
 import { formatRecovery } from "../../../../scripts/lab/bench/recovery/report.ts";
 import type { BenchSystem } from "../../../../scripts/lab/bench/subject.ts";
-import { canFindSocketOwners } from "../../../../scripts/local/network/owner.ts";
 import { listen } from "../../../../scripts/local/network/peerProxy.ts";
+import { canFindSocketOwners } from "../../../../scripts/local/network/socketOwner.ts";
 import { patience } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 

@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
 import { startDeploymentClient } from "../../../../scripts/lab/chaos/clients/deploymentClient.ts";
-import type { NodeUnderTest, Workloads } from "../../../../scripts/lab/subject.ts";
+import type { NodeUnderTest, Workloads } from "../../../../scripts/lab/clusterUnderTest.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
 test("a removal whose response was lost counts as done once nothing is left", async () => {

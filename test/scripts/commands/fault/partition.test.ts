@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { Breakable } from "../../../../scripts/lab/faultInjector.ts";
 import type { Target } from "../../../../scripts/lab/faults/action.ts";
-import { executeFault } from "../../../../scripts/lab/faults/carryOut.ts";
-import type { EnvironmentFaultRequest } from "../../../../scripts/local/control/words.ts";
+import { executeFault } from "../../../../scripts/lab/faults/executeFault.ts";
+import type { EnvironmentFaultRequest } from "../../../../scripts/local/control/messages.ts";
 import { wellObservation } from "./observations.ts";
 
 async function cut(targets: readonly Target[], from?: readonly Target[], oneWay = false) {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { createContainerLayout } from "../../../../scripts/lab/containers/layout.ts";
 import { baseSchema, buildComposeModel } from "../../../../scripts/lab/containers/model.ts";
-import { createContainerLayout } from "../../../../scripts/lab/containers/place.ts";
 
 const common = { image: "dstack-cluster:x", user: "1000:1000", read_only: true };
 const volumes = (...sources: readonly string[]) =>

@@ -9,7 +9,7 @@ import {
 } from "../../../../scripts/lab/faults/expectation.ts";
 import { findUnmetExpectation } from "../../../../scripts/lab/faults/reaction.ts";
 import { agentlessMark } from "../../../../scripts/lab/observation.ts";
-import { cutOffMark } from "../../../../scripts/local/control/words.ts";
+import { cutOffMark } from "../../../../scripts/local/control/messages.ts";
 import {
   down,
   following,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { observeStartingState } from "../../../../scripts/lab/faults/startingState.ts";
 import type { Observation } from "../../../../scripts/lab/observation.ts";
-import { cutOffMark } from "../../../../scripts/local/control/words.ts";
+import { cutOffMark } from "../../../../scripts/local/control/messages.ts";
 import { down, following, wellObservation, withNode } from "../../commands/fault/observations.ts";
 
 const silent = { status: null, trouble: "does not answer (no answer in 5000 ms)" };

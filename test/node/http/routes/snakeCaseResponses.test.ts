@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { inBothCases } from "../../../../node/src/http/routes/snakeCaseAnswers.ts";
+import { inBothCases } from "../../../../node/src/http/routes/snakeCaseResponses.ts";
 import { services } from "../../../../node/src/services/registry.ts";
 import { fixture } from "../fixture.ts";
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { jsonResponse, jsonResponseInSteps } from "../../../../node/src/http/message/answer.ts";
+import { jsonResponse, jsonResponseInSteps } from "../../../../node/src/http/message/response.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 
 test("a response has the same text when it is built in steps", () => {

@@ -7,8 +7,8 @@ import { pollUntil } from "../../lib/wait.ts";
 import { serves, whyNotServing } from "../../local/node.ts";
 import { type DockerOutput, docker } from "../../target/docker/docker.ts";
 import { readLogs } from "./containers.ts";
+import type { ContainerLayout } from "./layout.ts";
 import { baseSchema, buildComposeModel } from "./model.ts";
-import type { ContainerLayout } from "./place.ts";
 import { openProject, type Project } from "./project.ts";
 
 export type ContainersOptions = {

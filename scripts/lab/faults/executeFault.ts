@@ -2,7 +2,7 @@
 
 import { ChangeError } from "../../lib/failure.ts";
 import { pollUntil } from "../../lib/wait.ts";
-import type { RpcBehaviour } from "../../local/control/words.ts";
+import type { RpcBehaviour } from "../../local/control/messages.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { type Breakable, whilePaused } from "../faultInjector.ts";
 import { findLeader, nodesInState, type Observation } from "../observation.ts";

@@ -6,7 +6,7 @@ import { snakeCase } from "../../framework/alias.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Steps } from "../../store/steps.ts";
-import { type HttpResponse, jsonResponseInSteps, jsonType } from "../message/answer.ts";
+import { type HttpResponse, jsonResponseInSteps, jsonType } from "../message/response.ts";
 import type { Endpoint } from "./endpoint.ts";
 
 /** The services that those clients call. Others respond with users' files, or with tables by users' names. */

@@ -15,11 +15,11 @@ import { type ClusterRecord, readRecord } from "../../target/record.ts";
 import type { AdaptNode } from "../context.ts";
 import { cloneName } from "../control/faults.ts";
 import type { FaultInjection } from "../control/injectors.ts";
-import type { EnvironmentFaultRequest } from "../control/words.ts";
+import type { EnvironmentFaultRequest } from "../control/messages.ts";
 import { type Clocks, createClocks } from "./clocks.ts";
 import { type Endpoints, openEndpoints, rpcDescriptions } from "./endpoints.ts";
 import { clonePeerPort, type Links, openLinks } from "./links.ts";
-import { canFindSocketOwners } from "./owner.ts";
+import { canFindSocketOwners } from "./socketOwner.ts";
 
 export type FaultInjectionHandle = {
   readonly adaptNode: AdaptNode;

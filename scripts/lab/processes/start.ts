@@ -6,14 +6,18 @@ import type { Cluster } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { startCluster } from "../../local/launch.ts";
-import { openFaultInjection } from "../../local/network/levers.ts";
+import { openFaultInjection } from "../../local/network/faultInjection.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { type Layout, layoutOf } from "../../target/layout.ts";
 import { firstNumbers } from "../../target/ports.ts";
+import {
+  type ClusterUnderTest,
+  type ClusterUnderTestOptions,
+  unseen,
+} from "../clusterUnderTest.ts";
 import { createDiskConditions } from "../diskFaults/conditions.ts";
 import { openSmallDisks } from "../disks.ts";
 import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
-import { type ClusterUnderTest, type ClusterUnderTestOptions, unseen } from "../subject.ts";
 import type { Starter } from "./agents.ts";
 import { openProcesses } from "./processes.ts";
 

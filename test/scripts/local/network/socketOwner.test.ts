@@ -1,8 +1,11 @@
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { canFindSocketOwners, findSocketOwner } from "../../../../scripts/local/network/owner.ts";
 import { listen } from "../../../../scripts/local/network/peerProxy.ts";
+import {
+  canFindSocketOwners,
+  findSocketOwner,
+} from "../../../../scripts/local/network/socketOwner.ts";
 
 test.runIf(canFindSocketOwners)(
   "the process at the other end of a connection is found",

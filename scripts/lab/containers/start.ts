@@ -8,22 +8,20 @@ import { cloneName } from "../../local/control/faults.ts";
 import { createClocks } from "../../local/network/clocks.ts";
 import { layoutOf, makeSocketDir, removeTemporarySockets } from "../../target/layout.ts";
 import { host } from "../../target/ports.ts";
-import { createDiskConditions } from "../diskFaults/conditions.ts";
-import { openSmallDisks, type SmallDisks } from "../disks.ts";
-import type { NodeReports } from "../nodeLogs.ts";
 import {
   type ClusterUnderTest,
   type ClusterUnderTestOptions,
   unseen,
   unsupportedInContainers,
   type Workloads,
-} from "../subject.ts";
+} from "../clusterUnderTest.ts";
+import { createDiskConditions } from "../diskFaults/conditions.ts";
+import { openSmallDisks, type SmallDisks } from "../disks.ts";
+import type { NodeReports } from "../nodeLogs.ts";
 import { openCompose } from "./compose.ts";
 import { readLogs } from "./containers.ts";
 import { parseNodeReports } from "./evidence.ts";
-import { type ContainerLayout, createContainerLayout, listLinks, makeFolders } from "./place.ts";
-import type { Project } from "./project.ts";
-import { openRpcRoute, type RpcRoute } from "./rpcRoute.ts";
+import { type ContainerLayout, createContainerLayout, listLinks, makeFolders } from "./layout.ts";
 import {
   buildImage,
   composeDown,
@@ -32,7 +30,9 @@ import {
   saveLog,
   saveLogs,
   writeModel,
-} from "./underTest.ts";
+} from "./lifecycle.ts";
+import type { Project } from "./project.ts";
+import { openRpcRoute, type RpcRoute } from "./rpcRoute.ts";
 import { createWorkloads } from "./workloads.ts";
 
 const rpcTimeoutMs = 10_000;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { takeItems } from "../../../../node/src/chain/endpoints/items.ts";
+import { takeItems } from "../../../../node/src/chain/endpoints/streamedList.ts";
 
 async function* piecesOf(text: string, length: number) {
   for (let at = 0; at < text.length; at += length) yield text.slice(at, at + length);
