@@ -63,12 +63,12 @@ export class DoNotRetryError extends Error {}
 export class RelayError extends Error {
   readonly outcome: Outcome;
   /** How long to avoid this member, from its `Retry-After` header. */
-  readonly restMs: number | undefined;
+  readonly backoffMs: number | undefined;
 
-  constructor(message: string, { outcome, restMs }: Pick<RelayError, "outcome" | "restMs">) {
+  constructor(message: string, { outcome, backoffMs }: Pick<RelayError, "outcome" | "backoffMs">) {
     super(message);
     this.outcome = outcome;
-    this.restMs = restMs;
+    this.backoffMs = backoffMs;
   }
 }
 

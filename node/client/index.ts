@@ -107,8 +107,8 @@ export function createClient(options: ClientOptions): Cluster {
   const check = typeof oblivious === "object" ? oblivious.check : null;
   // A member's response may name its own host as another member, and no host may confirm its own keys.
   const members = createMembers(options.members, nowMs, {
-    isClosed: oblivious !== false && check === null,
-    isByChance: oblivious !== false,
+    configuredOnly: oblivious !== false && check === null,
+    randomStart: oblivious !== false,
   });
   const discover = createDiscovery({ members, fetch }, nowMs);
   const send = oblivious

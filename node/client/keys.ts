@@ -97,8 +97,8 @@ export function createTrustedKeys(dependencies: KeyDependencies, nowMs: () => nu
 
 function throwNotSent(error: unknown): never {
   if (isFinal(error)) throw new DoNotRetryError(describeError(error));
-  const backoffMs = error instanceof RelayError ? error.restMs : undefined;
-  throw new RelayError(describeError(error), { outcome: "definite", restMs: backoffMs });
+  const backoffMs = error instanceof RelayError ? error.backoffMs : undefined;
+  throw new RelayError(describeError(error), { outcome: "definite", backoffMs });
 }
 
 /** Whether a `check` reported that the key can never pass. */
@@ -179,5 +179,5 @@ export function toRelayError(
   { code, title, detail = title }: Problem,
 ): RelayError {
   const backoffMs = parseRetryAfterMs(response);
-  return new RelayError(`${code}: ${detail}`, { outcome: "indefinite", restMs: backoffMs });
+  return new RelayError(`${code}: ${detail}`, { outcome: "indefinite", backoffMs });
 }

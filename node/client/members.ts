@@ -22,16 +22,16 @@ const backoffMsMax = 2_000;
 
 export type SelectionOptions = {
   /** Only the given members are called, whatever members they report. */
-  readonly isClosed?: boolean;
+  readonly configuredOnly?: boolean;
   /** Starts with a random member, so that clients do not all use the same one. */
-  readonly isByChance?: boolean;
+  readonly randomStart?: boolean;
 };
 
 /** @throws TypeError for a value that is not an http URL */
 export function createMembers(
   urls: readonly string[],
   nowMs: () => number,
-  { isClosed: configuredOnly = false, isByChance: randomStart = false }: SelectionOptions = {},
+  { configuredOnly = false, randomStart = false }: SelectionOptions = {},
 ): Members {
   const configured = urls.map(parseBaseUrl);
   if (configured.length === 0) throw new TypeError("members: expected at least one URL");

@@ -159,7 +159,7 @@ async function attemptCall<Result>(
     return { kind: "failed", outcome, why, pauseMs, isFinal: false };
   } catch (error) {
     const relay = error instanceof RelayError ? error : null;
-    members.failed(member, relay?.restMs);
+    members.failed(member, relay?.backoffMs);
     const isFinal = error instanceof DoNotRetryError;
     const outcome = isFinal ? "definite" : (relay?.outcome ?? "indefinite");
     return { kind: "failed", outcome, why: error, pauseMs: 0, isFinal };

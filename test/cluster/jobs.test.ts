@@ -56,7 +56,7 @@ test("a member can be a worker, by its own wallet, and its attestation vouches f
   const members = cluster.nodes.map(({ url }) => url);
   const market = await openMarket({ members, signer, contract: null });
   const its = { capabilities, whenIdle: true };
-  expect(await market.speak("POST /api/v1/workers/register", its)).toMatchObject({
+  expect(await market.signedCall("POST /api/v1/workers/register", its)).toMatchObject({
     kind: "member",
     verified: true,
     verifiedBy: "member",
@@ -159,7 +159,7 @@ test("a job abandoned in any state is finished elsewhere or refunded, and settle
   // A new worker has one job at a time.
   const vouchFor = ({ address }: Market) =>
     creator.ask("POST /api/v1/workers/:address/verify", { params: { address } });
-  await ann.speak("POST /api/v1/workers/register", { capabilities });
+  await ann.signedCall("POST /api/v1/workers/register", { capabilities });
   await vouchFor(ann);
   const [tooLate = "", unanswered = "", ...others] = await post([soon, ...Array(7).fill(late)]);
   await leave(tooLate, "running");
@@ -177,7 +177,7 @@ test("a job abandoned in any state is finished elsewhere or refunded, and settle
   await expect.poll(() => dueOf(tooLate), patience).toBe("expired");
   await expect.poll(() => dueOf(unanswered), patience).toBe("confirmed");
 
-  await bob.speak("POST /api/v1/workers/register", { capabilities });
+  await bob.signedCall("POST /api/v1/workers/register", { capabilities });
   await vouchFor(bob);
   await expect.poll(() => doOffered(bob, left), patience).toEqual(left.map(() => "submitted"));
   for (const [id, fence] of fences) {
@@ -231,7 +231,7 @@ test("with permissions on, a user without any can still post and cancel a job", 
 const done = { result: [], exitCode: 0 };
 
 function act<Answer>(by: Market, what: string, id: string, body: object = {}): Promise<Answer> {
-  return by.speak(`POST /api/v1/jobs/:id/${what}`, body, { id });
+  return by.signedCall(`POST /api/v1/jobs/:id/${what}`, body, { id });
 }
 
 const shown = (market: Market, id: string) =>

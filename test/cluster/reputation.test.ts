@@ -64,7 +64,7 @@ test("a worker registered on the chain is listed, and becomes active once it con
       .poll(() => shown(worker).catch(() => null), patience)
       .toMatchObject({ active: false, capabilities: { ...its, gpuModel: null } });
   }
-  await ann.speak("POST /api/v1/workers/heartbeat");
+  await ann.signedCall("POST /api/v1/workers/heartbeat");
   expect([await shown(ann), await shown(bob)]).toMatchObject([{ active: true }, { active: false }]);
 });
 
@@ -73,14 +73,14 @@ async function createJob(provider: Market | null): Promise<string> {
   const requirements = { cpu: 1, memoryMb: 64 };
   const deadline = Math.floor(Date.now() / 1_000) + 86_400;
   const body = { ...its, requirements, deadline, provider: provider?.address ?? null };
-  return (await creator.speak<{ readonly id: string }>("POST /api/v1/jobs", body)).id;
+  return (await creator.signedCall<{ readonly id: string }>("POST /api/v1/jobs", body)).id;
 }
 
 /** @param quality null if the worker fails the job */
 async function attempt(by: Market, id: string, quality: number | null): Promise<void> {
   const act = (who: Market, what: string, body: object = {}) =>
-    who.speak<{ readonly fence: number }>(`POST /api/v1/jobs/:id/${what}`, body, { id });
-  await by.speak("POST /api/v1/workers/heartbeat");
+    who.signedCall<{ readonly fence: number }>(`POST /api/v1/jobs/:id/${what}`, body, { id });
+  await by.signedCall("POST /api/v1/workers/heartbeat");
   const { fence } = await act(by, "claim");
   if (quality === null) return void (await act(by, "fail", { fence, error: "out of memory" }));
   await act(by, "complete", { fence, result: [], exitCode: 0 });

@@ -6,7 +6,7 @@
  * read: `committed()` is the state that the cluster has agreed on.
  */
 import type { Term } from "../consensus/state/ids.ts";
-import { toBytes as asBytes, type Bytes, type Interval } from "../store/bytes.ts";
+import { type Bytes, type Interval, toBytes } from "../store/bytes.ts";
 import { changesAfter, firstRevision, versionAt } from "../store/keyspace.ts";
 import { decodeStore, encodeStore, type Listing, listStore } from "../store/snapshot.ts";
 import {
@@ -240,7 +240,7 @@ function* propose(
   const begin = findCompaction(store, running, compacted);
   if (begin > compacted) transaction.compact(begin);
   if (caller !== null && writes.length > 0 && readClusterVersion(store) >= authorsVersion) {
-    writes.push({ kind: "author", value: asBytes(toUtf8(caller)), salt: makeSalt() });
+    writes.push({ kind: "author", value: toBytes(toUtf8(caller)), salt: makeSalt() });
   }
   made.set(place.index, { term: place.term, outcome, moment: currentMoment(store) });
   return { payload: encodeWrites(writes, sha256) };

@@ -23,7 +23,7 @@ import {
   type ExternalAuth,
   type Lookup,
   type Rights,
-  rightsOf,
+  resolveRights,
   withExternalAuth,
 } from "./etcd/rights.ts";
 import { entryBytesMax } from "./limits.ts";
@@ -217,7 +217,7 @@ export function beginTransaction(
     formerTerm,
     lookup,
     caller,
-    rights: rightsOf(lookup, caller),
+    rights: resolveRights(lookup, caller),
     requireRoom,
     *undo() {
       yield* rollBackTo(store, before);

@@ -51,7 +51,7 @@ export function createSnapshotQueue(
 
   async function work(): Promise<void> {
     while (waiting !== null && pauses === 0) {
-      await persistence.until(attemptNewest).then(
+      await persistence.retry(attemptNewest).then(
         () => current?.resolve(),
         (error: unknown) => current?.reject(error),
       );

@@ -13,7 +13,7 @@ export type WriteRetrier = {
    *
    * @throws StorageError storage.closed, once `giveUp` was called and an attempt failed
    */
-  until(attempt: () => Promise<void>): Promise<void>;
+  retry(attempt: () => Promise<void>): Promise<void>;
   /** For a writer that repeats its attempts itself. @returns a function to call with each outcome; null is success */
   createReporter(): (error: NodeJS.ErrnoException | null) => void;
   /** Unhealthy while any write is being repeated, even if others succeed meanwhile. */
@@ -38,7 +38,7 @@ export function createWriteRetrier(directory: string, log: Log): WriteRetrier {
   }
 
   return {
-    async until(attempt) {
+    async retry(attempt) {
       for (let waitMs = retryMsMin; ; waitMs = Math.min(waitMs * 2, retryMsMax)) {
         try {
           await attempt();

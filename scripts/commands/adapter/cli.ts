@@ -4,10 +4,10 @@ import { cid, description } from "../../../node/src/services/jobs/schema.ts";
 import { wei, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { Program } from "../../operations/adapter/program.ts";
-import type { Where } from "../../operations/jobs/open.ts";
+import type { SigningJobsOptions } from "../../operations/jobs/open.ts";
 import { withCluster } from "../job/cli.ts";
 
-export type AdapterOptions = Where &
+export type AdapterOptions = SigningJobsOptions &
   Program & {
     readonly port: number;
     readonly origin: readonly string[];

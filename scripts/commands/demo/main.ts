@@ -125,7 +125,7 @@ async function runScenario(
   ).toString("utf8");
   if (Number(counted) !== words)
     throw new Error(`expected ${words} words, the worker says ${counted}`);
-  await creator.market.speak("POST /api/v1/jobs/:id/confirm", { quality: 100 }, { id });
+  await creator.market.signedCall("POST /api/v1/jobs/:id/confirm", { quality: 100 }, { id });
   log(`${id}: its creator confirms that the book has ${words} words`);
   await killLeader(cluster, log);
   const { paid } = await settleJob(creator, id);

@@ -128,7 +128,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   // The blocks of a development chain become final only if somebody mines more.
   const waits = options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
   const viewBefore = waits ? await readKmsView(rpc, app, "latest") : null;
-  const left = [...(await sendSteps(rpc, others, { signer, tell: printLine })), ...forVotes];
+  const left = [...(await sendSteps(rpc, others, { signer, log: printLine })), ...forVotes];
   const contractExists = isDeployed || signer !== null;
   // It is created once: even if an endpoint does not show it one day, it must not be created again.
   if (contractExists) await writeDeployment(dir, { ...deployment, creation: undefined });

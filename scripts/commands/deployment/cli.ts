@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { address, tokenOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
-import type { Where } from "../../operations/deployments/open.ts";
+import type { OpenClusterOptions } from "../../operations/deployments/open.ts";
 import {
   addSpecOptions,
   type Port,
@@ -38,14 +38,16 @@ export type Task =
   | ({ readonly kind: "evidence"; readonly standards: AttestationPolicy } & Named);
 
 /** @throws UsageError; HelpWanted for `--help` */
-export function parseDeploymentOptions(args: readonly string[]): Where & { readonly task: Task } {
+export function parseDeploymentOptions(
+  args: readonly string[],
+): OpenClusterOptions & { readonly task: Task } {
   let task: Task | null = null;
   const deployment = command((chosen) => {
     task = chosen;
   });
   deployment.parse(args, { from: "user" });
   if (task === null) throw deployment.error("error: expected a command, such as list; see --help");
-  return { ...deployment.opts<Where>(), task };
+  return { ...deployment.opts<OpenClusterOptions>(), task };
 }
 
 const noExec =
@@ -194,7 +196,7 @@ export function command(onTask: OnTask = () => undefined): Command {
   return deployment;
 }
 
-export type DeployImageOptions = Where &
+export type DeployImageOptions = OpenClusterOptions &
   SpecOptions & { readonly image?: string; readonly timeout: number };
 
 export function parseImageOptions(args: readonly string[]): DeployImageOptions {

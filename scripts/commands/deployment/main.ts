@@ -10,7 +10,11 @@ import { formatDiff } from "../../operations/deployments/diff.ts";
 import { verifyDeployment } from "../../operations/deployments/evidence.ts";
 import { follow } from "../../operations/deployments/followLogs.ts";
 import { forward } from "../../operations/deployments/forward.ts";
-import { type Cluster, openCluster, type Where } from "../../operations/deployments/open.ts";
+import {
+  type Cluster,
+  type OpenClusterOptions,
+  openCluster,
+} from "../../operations/deployments/open.ts";
 import { removeDeployment, removeVolumes } from "../../operations/deployments/remove.ts";
 import { buildRequest, requireAccepted } from "../../operations/deployments/request.ts";
 import { rollBack } from "../../operations/deployments/rollBack.ts";
@@ -37,7 +41,12 @@ import {
 } from "../../operations/deployments/wait.ts";
 import { formatSteps, withSignerNames } from "../../operations/receipts/report.ts";
 import { readRoster } from "../../operations/receipts/roster.ts";
-import { composedFor, placeOf, resolveTarget, trustOf } from "../../operations/verify/place.ts";
+import {
+  findComposeTarget,
+  loadTrust,
+  resolveTarget,
+  resolveVerifyTarget,
+} from "../../operations/verify/place.ts";
 import { loadAttestationPolicy } from "../../operations/verify/verify.ts";
 import { namedMembers } from "../../target/options.ts";
 import { parseDeploymentOptions, parseImageOptions, type Task } from "./cli.ts";
@@ -179,7 +188,7 @@ function withPlainErrors<Done>(work: Promise<Done>): Promise<Done> {
   });
 }
 
-async function runTask(where: Where, task: Task): Promise<CommandOutput> {
+async function runTask(where: OpenClusterOptions, task: Task): Promise<CommandOutput> {
   if (task.kind === "book") return followBook(where, task);
   const cluster = await openCluster(where);
   const { call } = cluster;
@@ -249,7 +258,7 @@ async function waitForDeployment(
 
 async function showEvidence(
   cluster: Cluster,
-  where: Where,
+  where: OpenClusterOptions,
   { name, standards }: Extract<Task, { kind: "evidence" }>,
 ): Promise<CommandOutput> {
   const { rpc, contract, dataDir, compose } = where;
@@ -264,8 +273,8 @@ async function showEvidence(
     ...(members !== undefined && { cluster: members }),
     ...(contract !== undefined && { contract }),
   });
-  const composed = await composedFor(options);
-  const location = await placeOf(options, composed);
+  const composed = await findComposeTarget(options);
+  const location = await resolveVerifyTarget(options, composed);
   if (!location.pinned) {
     const advice = `expected --contract; the node names ${location.contract}, as whoever is in between can`;
     throw new UsageError(advice);
@@ -273,7 +282,7 @@ async function showEvidence(
   const [chain] = location.endpoints;
   if (chain === undefined) throw new UsageError("expected --rpc, where the contract is");
   const [held, roster] = await Promise.all([
-    loadAttestationPolicy(options, location, trustOf(options, composed)),
+    loadAttestationPolicy(options, location, loadTrust(options, composed)),
     readRoster(chain, location.contract),
   ]);
   const names = await readMemberNames(chain, location.contract, held.cluster);

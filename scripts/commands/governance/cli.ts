@@ -11,7 +11,7 @@ import {
   type SigningOptions,
   sides,
 } from "../../operations/governance/tasks.ts";
-import type { Place } from "../../operations/jobs/open.ts";
+import type { JobsOptions } from "../../operations/jobs/open.ts";
 import { withCluster } from "../job/cli.ts";
 
 export type GovernanceQuery =
@@ -24,13 +24,15 @@ export type Task =
   | { readonly kind: "act"; readonly act: GovernanceAction; readonly signing: SigningOptions };
 
 /** @throws UsageError; HelpWanted for `--help` */
-export function parseGovernanceOptions(args: readonly string[]): Place & { readonly task: Task } {
+export function parseGovernanceOptions(
+  args: readonly string[],
+): JobsOptions & { readonly task: Task } {
   let task: Task = { kind: "follow", replace: false };
   const governance = command((chosen) => {
     task = chosen;
   });
   governance.parse(args, { from: "user" });
-  return { ...governance.opts<Place>(), task };
+  return { ...governance.opts<JobsOptions>(), task };
 }
 
 export function command(onTask: (task: Task) => void = () => undefined): Command {

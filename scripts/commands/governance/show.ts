@@ -30,7 +30,7 @@ import {
   readChainTime,
   readView,
 } from "../../operations/governance/readView.ts";
-import type { Place } from "../../operations/jobs/open.ts";
+import type { JobsOptions } from "../../operations/jobs/open.ts";
 import type { GovernanceQuery } from "./cli.ts";
 
 const views = {
@@ -54,7 +54,7 @@ const idDigits = 12;
 
 /** @throws UsageError, ChangeError; Error if there is no such thing */
 export async function showGovernance(
-  where: Place,
+  where: JobsOptions,
   { look, governance }: { readonly look: GovernanceQuery; readonly governance?: string },
 ): Promise<Result> {
   const { rpc, address } = await resolveGovernance(where, governance);

@@ -17,7 +17,7 @@ import {
   wholeNumber,
 } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import type { Where } from "../../operations/jobs/open.ts";
+import type { SigningJobsOptions } from "../../operations/jobs/open.ts";
 import type { JobRequest, JobSpec } from "../../operations/jobs/post.ts";
 import type { ScheduleRequest, Series } from "../../operations/jobs/schedule.ts";
 import { withClusterOptions } from "../../target/options.ts";
@@ -35,7 +35,7 @@ export type Task =
   | { readonly kind: "cancel"; readonly id: string }
   | { readonly kind: "settle"; readonly id: string }
   | { readonly kind: "reputation"; readonly owner?: string };
-export type JobOptions = Where & { readonly task: Task };
+export type JobOptions = SigningJobsOptions & { readonly task: Task };
 
 const notes = `
 The reward is held by a contract without an administrator. It goes to the worker once the cluster's members have signed that
@@ -50,7 +50,7 @@ export function parseJobOptions(args: readonly string[]): JobOptions {
   });
   job.parse(args, { from: "user" });
   if (task === null) throw job.error("error: expected a command, such as post or show; see --help");
-  return { ...job.opts<Where>(), task };
+  return { ...job.opts<SigningJobsOptions>(), task };
 }
 
 export function command(onTask: (task: Task) => void = () => undefined): Command {
@@ -108,7 +108,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
   return job;
 }
 
-/** The options for a cluster, and for the account that pays on its chain. @see Where */
+/** The options for a cluster, and for the account that pays on its chain. @see SigningJobsOptions */
 export function withMarket(command: Command): Command {
   return withCluster(command).option(
     "--key <file>",

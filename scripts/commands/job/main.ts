@@ -3,7 +3,12 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { complain, printLine } from "../../lib/terminal.ts";
 import { cancelJob } from "../../operations/jobs/cancel.ts";
 import { showLog } from "../../operations/jobs/logs.ts";
-import { openJobs, openReadOnly, openToSign, type Where } from "../../operations/jobs/open.ts";
+import {
+  openJobs,
+  openReadOnly,
+  openToSign,
+  type SigningJobsOptions,
+} from "../../operations/jobs/open.ts";
 import { type JobContext, postJob, readJobFiles } from "../../operations/jobs/post.ts";
 import { createReputationBook } from "../../operations/jobs/reputation.ts";
 import {
@@ -27,7 +32,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 /** No key file is created for a task that signs nothing, or for a job that fails validation here. */
-async function runTask(where: Where, task: Task): Promise<TaskOutput> {
+async function runTask(where: SigningJobsOptions, task: Task): Promise<TaskOutput> {
   switch (task.kind) {
     case "show": {
       const job = await inspectJob(await openReadOnly(where), task);
@@ -79,10 +84,10 @@ async function reviewResult(
 ): Promise<TaskOutput> {
   const { id } = task;
   if (task.kind === "confirm") {
-    await market.speak("POST /api/v1/jobs/:id/confirm", { quality: task.quality }, { id });
+    await market.signedCall("POST /api/v1/jobs/:id/confirm", { quality: task.quality }, { id });
     return { document: { id }, text: `${id} is confirmed.` };
   }
-  await market.speak("POST /api/v1/jobs/:id/dispute", { reason: task.reason }, { id });
+  await market.signedCall("POST /api/v1/jobs/:id/dispute", { reason: task.reason }, { id });
   return {
     document: { id },
     text: `${id} is disputed: an arbiter decides. Where none does, its worker and you have half of the reward each.`,

@@ -20,7 +20,7 @@ export function createLeaseRenewer(
   async function showPresence(): Promise<void> {
     if (Date.now() < lastHeartbeatMs + heartbeatMs) return;
     lastHeartbeatMs = Date.now();
-    await market.speak("POST /api/v1/workers/heartbeat").catch(() => undefined);
+    await market.signedCall("POST /api/v1/workers/heartbeat").catch(() => undefined);
   }
 
   /** Renews the claim until the cluster says that it is over: at the latest at the job's deadline. */
@@ -38,7 +38,7 @@ export function createLeaseRenewer(
   async function sendJobHeartbeat(id: string, fence: number): Promise<boolean> {
     try {
       const route = "POST /api/v1/jobs/:id/heartbeat";
-      const { wanted } = await market.speak<{ wanted: string }>(route, { fence }, { id });
+      const { wanted } = await market.signedCall<{ wanted: string }>(route, { fence }, { id });
       void showPresence();
       return wanted !== "stop";
     } catch (error) {

@@ -76,7 +76,7 @@ function workerWrites({
   const kinds = { docker: program.module === undefined, wasm: program.module !== undefined };
   const register = (hardware: Parameters<typeof toCapabilities>[0], more: object) => {
     const capabilities = { ...toCapabilities(hardware), ...kinds };
-    return market.speak<object>("POST /api/v1/workers/register", { capabilities, ...more });
+    return market.signedCall<object>("POST /api/v1/workers/register", { capabilities, ...more });
   };
   const devices = "/api/idle-compute/devices";
   const own = { address: market.address };
@@ -91,7 +91,7 @@ function workerWrites({
     return { ...result, deviceId: id };
   }
   const sendHeartbeat = (free: boolean) =>
-    market.speak<object>(`POST ${devices}/:address/heartbeat`, { free }, own);
+    market.signedCall<object>(`POST ${devices}/:address/heartbeat`, { free }, own);
   return {
     "POST /api/v1/workers/register": defineWrite(fields.worker, (input) => {
       requireOwnAddress(market, "address", input.address);
@@ -102,7 +102,7 @@ function workerWrites({
       fields.worker.pick({ address: true }),
       (input) => {
         requireOwnAddress(market, "address", input.address);
-        return market.speak("POST /api/v1/workers/heartbeat");
+        return market.signedCall("POST /api/v1/workers/heartbeat");
       },
     ),
     [`POST ${devices}`]: defineWrite(fields.device, (input) =>
@@ -116,7 +116,9 @@ function workerWrites({
       asDevice(id, () => sendHeartbeat(input.is_charging)),
     ),
     [`DELETE ${devices}/:id`]: defineWrite(fields.deviceHeartbeat.pick({}), async (_given, id) => {
-      const result = await asDevice(id, () => market.speak(`DELETE ${devices}/:address`, {}, own));
+      const result = await asDevice(id, () =>
+        market.signedCall(`DELETE ${devices}/:address`, {}, own),
+      );
       deviceId = null;
       return result;
     }),
@@ -155,7 +157,7 @@ function createPostHandler({
       reviewSeconds,
     };
     const reward = input.reward_amount ?? input.reward ?? 0n;
-    if (reward === 0n) return await market.speak("POST /api/v1/jobs", body);
+    if (reward === 0n) return await market.signedCall("POST /api/v1/jobs", body);
     const names = [
       ...(input.chain_job_id === undefined ? [] : [`chain_job_id ${input.chain_job_id}`]),
       ...(key === undefined ? [] : [`Idempotency-Key ${key}`]),
@@ -184,7 +186,7 @@ async function changeJobStatus(
   const isCreator = job.creator === market.address;
   const isClaimed = job.worker === market.address && job.fence !== null;
   const setStatus = (to: string | undefined, more: object = {}) =>
-    market.speak<Job>("PUT /api/jobs/:id/status", { status: to, ...more }, { id });
+    market.signedCall<Job>("PUT /api/jobs/:id/status", { status: to, ...more }, { id });
   /** Claims the job, unless that has happened. */
   async function asWorker(to: string, more: object = {}): Promise<Job> {
     requireOwnAddress(market, "worker_address", worker);

@@ -27,6 +27,6 @@ export async function confirmAndSend(
   if (own.length > 0 && !yes && !(await confirm(`Send ${own.length} of these?`))) {
     return { exitCode: exitCodes.notDone, document, text: "Nothing was sent." };
   }
-  const left = await sendSteps(rpc, steps, { signer, tell: printLine });
+  const left = await sendSteps(rpc, steps, { signer, log: printLine });
   return { exitCode: left.length === 0 ? exitCodes.done : exitCodes.notDone, document };
 }

@@ -33,7 +33,7 @@ export async function fetchRunningMembers(
 export async function fetchMeasurements({
   endpoint,
 }: Pick<RegisteredNode, "endpoint">): Promise<RunningMember["runs"]> {
-  const response = await createNodeClient(endpoint, responseTimeoutMs).ask(
+  const response = await createNodeClient(endpoint, responseTimeoutMs).fetchJson(
     z.unknown(),
     "/attestation",
   );

@@ -10,7 +10,7 @@ import type { Signer } from "./signer.ts";
 export type SendStepsOptions = {
   /** null: there is no signer, and all steps are only printed. */
   readonly signer: Pick<Signer, "address" | "send"> | null;
-  readonly tell: (text: string) => void;
+  readonly log: (text: string) => void;
 };
 
 /**
@@ -22,7 +22,7 @@ export type SendStepsOptions = {
 export async function sendSteps(
   rpc: Endpoint,
   steps: readonly Step[],
-  { signer, tell: log }: SendStepsOptions,
+  { signer, log }: SendStepsOptions,
 ): Promise<readonly Step[]> {
   const own = filterSendable(steps, signer);
   if (signer !== null) await send(rpc, own, signer, log);
@@ -47,7 +47,7 @@ async function send(
   rpc: Endpoint,
   steps: readonly Step[],
   signer: Pick<Signer, "address" | "send">,
-  log: SendStepsOptions["tell"],
+  log: SendStepsOptions["log"],
 ): Promise<void> {
   for (const [at, step] of steps.entries()) {
     const refuse = (error: unknown): never => {

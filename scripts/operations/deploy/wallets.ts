@@ -92,7 +92,7 @@ async function resolveMemberUrl(
 }
 
 async function fetchWallet(url: string): Promise<WalletLookup> {
-  const status = await createNodeClient(url, responseTimeoutMs).ask(statusSchema, "/status");
+  const status = await createNodeClient(url, responseTimeoutMs).fetchJson(statusSchema, "/status");
   if (status.kind === "none") return { why: `${url} does not report its wallet: ${status.reason}` };
   const { node, waitingFor = "its guest agent" } = status.value;
   if (node.wallet === null) return { why: `${url} has no wallet yet: it waits for ${waitingFor}` };

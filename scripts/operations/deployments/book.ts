@@ -6,7 +6,7 @@ import { pollUntil } from "../../lib/wait.ts";
 import { createContract } from "../jobs/create.ts";
 import { openJobs } from "../jobs/open.ts";
 import type { Market } from "../worker/market.ts";
-import type { Where } from "./open.ts";
+import type { OpenClusterOptions } from "./open.ts";
 
 /** In the form that `PUT /api/v1/events/sources/deploymentbook` takes. */
 const events = deploymentBookAbi.filter(({ type }) => type === "event");
@@ -17,7 +17,7 @@ const events = deploymentBookAbi.filter(({ type }) => type === "event");
  * @param owner the only account that decides; undefined: the membership contract's owner
  */
 export async function followBook(
-  options: Where,
+  options: OpenClusterOptions,
   { owner: chosen, key }: { readonly owner?: string; readonly key: string },
 ) {
   const { market, account, rpc } = await openJobs({ ...options, key });

@@ -8,14 +8,14 @@ import type { ClusterOptions } from "../../target/options.ts";
 import { type SealingKey, verifyKeyAndSeal } from "../jobs/seal.ts";
 import { parseMemberNames } from "./memberName.ts";
 
-export type Where = ClusterOptions & { readonly token?: string };
+export type OpenClusterOptions = ClusterOptions & { readonly token?: string };
 
 export type Cluster = Awaited<ReturnType<typeof openCluster>>;
 
 const callMsMax = 30_000;
 
 /** @throws ChangeError if none is named, and none runs here */
-export async function openCluster(where: Where) {
+export async function openCluster(where: OpenClusterOptions) {
   const { token } = where;
   const members = await findMembers(where);
   if (where.contract !== undefined) await domainAt(members, where.contract);

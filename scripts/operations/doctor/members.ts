@@ -84,8 +84,8 @@ export async function checkClientEndpoint(
   const { endpoint } = member;
   const check = `${name}: clients`;
   const line = createNodeClient(endpoint, timeoutMs);
-  const health = await line.ask(z.unknown(), "/health");
-  const status = await line.ask(statusSchema, "/status");
+  const health = await line.fetchJson(z.unknown(), "/health");
+  const status = await line.fetchJson(statusSchema, "/status");
   if (health.kind === "answer") {
     const away = (status.kind === "none" ? [] : status.value.away).map(
       ({ part, since, reason, affects }) => `the ${part} since ${since} (${reason}): ${affects}`,

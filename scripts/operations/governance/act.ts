@@ -8,7 +8,7 @@ import { findChain, findContract } from "../../target/find.ts";
 import { confirmAndSend } from "../deploy/confirmAndSend.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { openSigner, type Signer, type SignerOptions } from "../deploy/signer.ts";
-import type { Place } from "../jobs/open.ts";
+import type { JobsOptions } from "../jobs/open.ts";
 import { planCastBallot, planStakeWithPermit, signBallot } from "./bySignature.ts";
 import { executeWhenDue } from "./carry.ts";
 import { formatFollowUpOptions } from "./followUpOptions.ts";
@@ -29,7 +29,7 @@ const callMsMax = 30_000;
 
 /** @throws UsageError, ChangeError; Error with the contract's reason to refuse */
 export async function act(
-  where: Place,
+  where: JobsOptions,
   { act, signing }: { readonly act: GovernanceAction; readonly signing: SigningOptions },
 ): Promise<Result> {
   const { yes, governance: _, ...signer } = signing;
@@ -74,7 +74,7 @@ export async function act(
 }
 
 /** @throws UsageError, ChangeError if it is not clear which governance is meant */
-export async function resolveGovernance(where: Place, governance: string | undefined) {
+export async function resolveGovernance(where: JobsOptions, governance: string | undefined) {
   if (governance !== undefined)
     return { rpc: await findChain(where, callMsMax), address: governance };
   if (where.rpc !== undefined)

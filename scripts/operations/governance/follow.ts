@@ -14,7 +14,7 @@ import { domainAt, openClient } from "../../target/client.ts";
 import { findChain, findMembers } from "../../target/find.ts";
 import { confirm } from "../deploy/confirm.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
-import type { Place } from "../jobs/open.ts";
+import type { JobsOptions } from "../jobs/open.ts";
 import { isLegacyGovernance } from "./readView.ts";
 import { findJobBookSource, type Source, sources, toEventSource } from "./sources.ts";
 import type { FollowOptions } from "./tasks.ts";
@@ -29,7 +29,7 @@ type Call = ServiceClient<typeof events>["call"];
 
 /** @throws UsageError if the cluster is on another chain; Error if members do not come to follow the contracts */
 export async function followGovernance(
-  where: Place,
+  where: JobsOptions,
   { governance: chosen, replace }: FollowOptions,
 ): Promise<Result> {
   const { token, contract = null } = where;

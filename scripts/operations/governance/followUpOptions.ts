@@ -3,13 +3,13 @@ import { withoutSecrets } from "../../../node/src/chain/endpoints/rpc.ts";
 import { defaultDataDir } from "../../lib/arguments.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import type { SignerOptions } from "../deploy/signer.ts";
-import type { Place } from "../jobs/open.ts";
+import type { JobsOptions } from "../jobs/open.ts";
 
 type GovernanceOption = Partial<SignerOptions> & { readonly governance?: string };
 
 /** @returns the options after a command's own arguments; a key in the endpoint's URL is left out */
 export function formatFollowUpOptions(
-  { rpc, dataDir, compose }: Pick<Place, "rpc" | "dataDir" | "compose">,
+  { rpc, dataDir, compose }: Pick<JobsOptions, "rpc" | "dataDir" | "compose">,
   options: GovernanceOption,
 ): string {
   const { governance, account, keystore, ledger, trezor, unlocked } = options;

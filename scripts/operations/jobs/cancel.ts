@@ -17,7 +17,7 @@ export async function cancelJob(
     throw new Error(`${id} is ${status}: expected a job without a result, which is not over`);
   }
   if (chain === null) {
-    await market.speak("POST /api/v1/jobs/:id/cancel", {}, { id });
+    await market.signedCall("POST /api/v1/jobs/:id/cancel", {}, { id });
     return `${id} is cancelled.`;
   }
   await cancel(account, book, id);

@@ -12,18 +12,18 @@ import { type Market, openMarket } from "../worker/market.ts";
 import { createAccount, fundOnDevelopmentChain } from "./account.ts";
 
 /** Without any of these, the local cluster is meant. */
-export type Place = ClusterOptions & { readonly token?: string };
-export type Where = Place & { readonly key: string };
+export type JobsOptions = ClusterOptions & { readonly token?: string };
+export type SigningJobsOptions = JobsOptions & { readonly key: string };
 
 const callMsMax = 30_000;
 
 /** Signs nothing that counts, so it neither reads nor makes a key file. */
-export async function openReadOnly(place: Place) {
+export async function openReadOnly(place: JobsOptions) {
   return openWith(place, await findMembers(place), `0x${randomBytes(32).toString("hex")}`);
 }
 
 /** Asks the chain nothing, so it works while that is down. */
-async function openWith(where: Place, members: readonly string[], privateKey: string) {
+async function openWith(where: JobsOptions, members: readonly string[], privateKey: string) {
   const rpc = await findChain(where, callMsMax);
   const market = await openMarket({
     members,
@@ -35,14 +35,14 @@ async function openWith(where: Place, members: readonly string[], privateKey: st
 }
 
 /** For signed calls to the cluster, which work while the chain is down. */
-export async function openToSign(where: Where) {
+export async function openToSign(where: SigningJobsOptions) {
   // No key is made if no local cluster runs.
   const members = await findMembers(where);
   const privateKey = await loadOrCreateKey(where.key);
   return { ...(await openWith(where, members, privateKey)), privateKey };
 }
 
-export async function openJobs(where: Where) {
+export async function openJobs(where: SigningJobsOptions) {
   const { market, rpc, content, privateKey } = await openToSign(where);
   const account = createAccount(privateKey, rpc);
   if (await fundOnDevelopmentChain(account, rpc))

@@ -79,7 +79,9 @@ export async function schedule(
   }
   const job = await buildDescription(parts, work, files);
   const body = { when: every, timeZone, withinSeconds: work.hours * 3_600, job };
-  const stored = await market.speak<ListedSchedule>("PUT /api/v1/schedules/:name", body, { name });
+  const stored = await market.signedCall<ListedSchedule>("PUT /api/v1/schedules/:name", body, {
+    name,
+  });
   return { document: stored, text: `${name} runs next at ${formatTime(stored.nextMs ?? 0)}.` };
 }
 

@@ -184,8 +184,8 @@ async function examineBootKey(
     members.kind === "answer" ? [members.value] : [],
   );
   const node: LogClient = {
-    log: (from, limit) => line.ask(logPageSchema, `/log?from=${from}&limit=${limit}`),
-    receipt: (index) => line.ask(z.unknown(), `/receipts/${index}`),
+    log: (from, limit) => line.fetchJson(logPageSchema, `/log?from=${from}&limit=${limit}`),
+    receipt: (index) => line.fetchJson(z.unknown(), `/receipts/${index}`),
   };
   const lastIndex = status.kind === "answer" ? (status.value.commitIndex ?? 0) : 0;
   return await checkBootKey({ member, quoted, cluster, rosters: reported, lastIndex, node });

@@ -71,7 +71,7 @@ export type MembersResponse = z.infer<typeof membersSchema>;
 
 /** Sends requests to one node. */
 export type NodeClient = {
-  readonly ask: <Schema extends z.ZodType>(
+  readonly fetchJson: <Schema extends z.ZodType>(
     schema: Schema,
     path: string,
   ) => Promise<Fetched<z.infer<Schema>>>;
@@ -89,7 +89,7 @@ export function createNodeClient(origin: string, timeoutMs: number): NodeClient 
   const base = URL.parse(origin);
   return {
     peers: () => peers,
-    async ask(schema, path) {
+    async fetchJson(schema, path) {
       if (base === null || !/^https?:$/.test(base.protocol)) {
         return none("its URL is not an http URL");
       }

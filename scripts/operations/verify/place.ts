@@ -49,7 +49,7 @@ export async function resolveTarget(options: VerifyOptions): Promise<VerifyOptio
 }
 
 /** @returns `null` unless the options mean a cluster of `docker compose up` */
-export async function composedFor(options: VerifyOptions): Promise<Composed | null> {
+export async function findComposeTarget(options: VerifyOptions): Promise<Composed | null> {
   const { rpc, root, dataDir, compose, target, timeoutMs } = options;
   if (compose === undefined && rpc.length > 0 && root !== "dev") return null;
   // A check changes nothing, so a data directory without a cluster does not rule out Compose.
@@ -65,7 +65,7 @@ export async function composedFor(options: VerifyOptions): Promise<Composed | nu
  * @throws ChangeError if the local cluster is meant, and does not run
  * @throws Error if the node that should name its contract does not
  */
-export async function placeOf(
+export async function resolveVerifyTarget(
   options: VerifyOptions,
   composed: Composed | null,
 ): Promise<VerifyTarget> {
@@ -105,7 +105,7 @@ function namesIn(local: ClusterRecord | null): VerifyTarget["nodeNames"] {
 }
 
 /** @throws UsageError if a file cannot be used */
-export function trustOf(
+export function loadTrust(
   { root, measurements, dataDir }: VerifyOptions,
   composed: Composed | null,
 ): Trust {
@@ -153,7 +153,7 @@ function developmentRoot(dataDir: string): string {
 }
 
 async function contractNamedBy(nodeUrl: string, timeoutMs: number): Promise<string> {
-  const status = await createNodeClient(nodeUrl, timeoutMs).ask(statusSchema, "/status");
+  const status = await createNodeClient(nodeUrl, timeoutMs).fetchJson(statusSchema, "/status");
   if (status.kind === "none")
     throw new Error(`${nodeUrl} does not name its contract: ${status.reason}`);
   const contract = status.value.chain.contract ?? "";

@@ -75,9 +75,9 @@ async function queryNode(
   const nonce = randomBytes(32).toString("hex");
   const line = createNodeClient(endpoint, timeoutMs);
   const [attestation, status, listed] = await Promise.all([
-    line.ask(attestationSchema, `/attestation?nonce=${nonce}`),
-    line.ask(statusSchema, "/status"),
-    line.ask(membersSchema, "/members"),
+    line.fetchJson(attestationSchema, `/attestation?nonce=${nonce}`),
+    line.fetchJson(statusSchema, "/status"),
+    line.fetchJson(membersSchema, "/members"),
   ]);
   return { nonce, line, attestation, status, members: listed };
 }

@@ -4,7 +4,7 @@ import { UsageError } from "../../lib/command.ts";
 import { reasonOf, StartError } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import type { VerifyOptions } from "./options.ts";
-import { composedFor, placeOf, resolveTarget, trustOf } from "./place.ts";
+import { findComposeTarget, loadTrust, resolveTarget, resolveVerifyTarget } from "./place.ts";
 import type { Report } from "./report.ts";
 import { verifyCluster } from "./verify.ts";
 
@@ -31,9 +31,9 @@ export async function withMemberNames(report: Report): Promise<Report> {
 export async function examineCluster(given: VerifyOptions): Promise<Report> {
   try {
     const options = await resolveTarget(given);
-    const composed = await composedFor(options);
-    const trust = trustOf(options, composed);
-    const place = await placeOf(options, composed);
+    const composed = await findComposeTarget(options);
+    const trust = loadTrust(options, composed);
+    const place = await resolveVerifyTarget(options, composed);
     const verdict = await verifyCluster(options, place, trust);
     const { quorum: quorumIsEnough, verbose: isVerbose } = options;
     return { verdict, place, trust, quorumIsEnough, isVerbose };

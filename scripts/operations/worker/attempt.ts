@@ -71,7 +71,7 @@ export function startAttempt(id: string, options: AttemptOptions): Attempt {
       return "lost" as const;
     }),
     giveBack: () => ending.abort(new Error("this worker has no time for it")),
-    suspend: (isSuspended) => resting.ask("owner", isSuspended),
+    suspend: (isSuspended) => resting.request("owner", isSuspended),
     cpu: resting.cpu,
   };
 }
@@ -82,10 +82,10 @@ async function runAttempt(
   control: Control,
 ): Promise<Outcome> {
   const { ending, resting } = control;
-  const claimed = await market.speak<ClaimedJob>(route("claim"), {}, { id });
+  const claimed = await market.signedCall<ClaimedJob>(route("claim"), {}, { id });
   const { fence, job: description } = claimed;
   const report = (action: string, more: object = {}) =>
-    market.speak(route(action), { fence, ...more }, { id });
+    market.signedCall(route(action), { fence, ...more }, { id });
   const { remove, ...folders } = await openFolders(workerId(market));
   const name = `dstack-cluster-${id}-${randomUUID().slice(0, 8)}`;
   const lease = keepLease({ market, id, claimed, ...control });
@@ -191,11 +191,11 @@ function keepLease({
     const progress = running?.progress();
     try {
       const heartbeat = { fence, state, progress };
-      const { wanted } = await market.speak<HeartbeatResponse>(route("heartbeat"), heartbeat, {
+      const { wanted } = await market.signedCall<HeartbeatResponse>(route("heartbeat"), heartbeat, {
         id,
       });
       if (wanted === "stop") lose(new Error("it is wanted no more"));
-      else resting.ask("creator", wanted === "pause");
+      else resting.request("creator", wanted === "pause");
     } catch (error) {
       // A refusal means that somebody else has the job. If there is no response, the next heartbeat may still arrive in
       // time, until the job's deadline.
@@ -236,7 +236,7 @@ async function fetchEnv(market: Market, { fence, job }: ClaimedJob): Promise<Env
   const { privateKey, publicKey } = await generateKeyPair();
   const request = { fence, publicKey: bytesToHex(publicKey) };
   const { env } = await market
-    .speak<{ readonly env: string }>(envRoute, request, { id })
+    .signedCall<{ readonly env: string }>(envRoute, request, { id })
     .catch((error: unknown) => {
       // This is the job's fault, and no sign that somebody else has the job.
       const isForeign = error instanceof RefusedError && error.code === "env.foreign";

@@ -11,7 +11,7 @@ export type Market = Domain & {
   /** The worker's address. */
   readonly address: string;
   /** @param route as the service declares it @throws RefusedError, UnansweredError */
-  speak<Answer>(route: string, body?: object, params?: Params): Promise<Answer>;
+  signedCall<Answer>(route: string, body?: object, params?: Params): Promise<Answer>;
   /** Calls without a signature. */
   ask<Answer>(
     route: string,
@@ -58,7 +58,7 @@ export async function openMarket({
   return {
     address,
     ...domain,
-    speak: (route, body = {}, params = {}) =>
+    signedCall: (route, body = {}, params = {}) =>
       signed.call(route as `POST /${string}`, { params, body }) as Promise<never>,
     ask: (route, given = {}) => call(route, given),
     proof: (key) => client.proof(key),

@@ -4,7 +4,7 @@ import type { RunningProgram } from "./program.ts";
 export type PauseControl = {
   /** @param cpu processors that the program may use */
   begin(running: Pick<RunningProgram, "pause">, cpu: number): void;
-  ask(requester: "creator" | "owner", shouldPause: boolean): void;
+  request(requester: "creator" | "owner", shouldPause: boolean): void;
   /** Processors that the program may be using now. */
   cpu(): number;
   end(): void;
@@ -32,7 +32,7 @@ export function createPauseControl(): PauseControl {
       program = { running, cpu };
       adjust();
     },
-    ask(requester, shouldPause) {
+    request(requester, shouldPause) {
       if (shouldPause) requestedBy.add(requester);
       else requestedBy.delete(requester);
       adjust();

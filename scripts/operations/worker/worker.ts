@@ -36,7 +36,7 @@ export async function runWorker(options: WorkerOptions): Promise<readonly Outcom
   const whenIdle = policy !== null;
   const paid = { minReward: minReward.toString(), ...(contact && { contact }) };
   const registration = { capabilities, whenIdle, ...paid };
-  const register = () => market.speak("POST /api/v1/workers/register", registration);
+  const register = () => market.signedCall("POST /api/v1/workers/register", registration);
   await register();
   say(`registered as ${market.address}`);
   const attempts = new Map<string, Attempt>();
@@ -45,7 +45,7 @@ export async function runWorker(options: WorkerOptions): Promise<readonly Outcom
     !finishing.aborted && (jobsMax === null || outcomes.length + attempts.size < jobsMax);
   const isFree = () => acceptsJobs() && (device?.isFree() ?? true);
   const sendHeartbeat = () =>
-    market.speak("POST /api/v1/workers/heartbeat", { free: isFree() }).catch((error) => {
+    market.signedCall("POST /api/v1/workers/heartbeat", { free: isFree() }).catch((error) => {
       // A worker that was unreachable for long is no longer registered.
       if (error instanceof RefusedError) register().catch(() => undefined);
     });

@@ -151,9 +151,9 @@ test("tables iterate in order, even while they are changed, and count their rows
 const grown = z.int().transform((n) => n + 1);
 
 test.each([
-  [() => service("No", {}), '"No" names no service'],
+  [() => service("No", {}), '"No" is not a valid service name'],
   [() => service("a", { params: table(z.string()) }), '"params" is what every command has itself'],
-  [() => service("a", {}).query("GET lots" as "GET /lots", () => 1), '"GET lots" is no route'],
+  [() => service("a", {}).query("GET lots" as "GET /lots", () => 1), '"GET lots" is not a route'],
   [
     () =>
       service("a", {})

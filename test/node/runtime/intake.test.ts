@@ -5,11 +5,11 @@ import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import { batchMax, createIntake, uncommittedBytesMax } from "../../../node/src/runtime/intake.ts";
 import { chain } from "../consensus/support.ts";
 
-const leadership = { term: term(2), stage: "active", goesOn: false };
+const leadership = { term: term(2), stage: "active", wasActiveBefore: false };
 const leader = { leadership, log: logAfter(origin), commitIndex: 0 } as Replica;
 const follower = { leadership: null } as Replica;
-const goesOn = {
-  leadership: { ...leadership, stage: "starting", goesOn: true, quorumAwakeMs: 0 },
+const wasActiveBefore = {
+  leadership: { ...leadership, stage: "starting", wasActiveBefore: true, quorumAwakeMs: 0 },
   awakeMs: 0,
   setup: { suspectAfterMs: 1_000 },
 } as Replica;
@@ -108,7 +108,7 @@ test("calls wait while the same leader moves to a new term", () => {
   const { intake, propose, taken } = open();
   propose(3);
   intake.read(4);
-  expect(intake.takeCalls(goesOn)).toEqual([]);
+  expect(intake.takeCalls(wasActiveBefore)).toEqual([]);
   expect(taken(leader)).toBe(3);
 });
 

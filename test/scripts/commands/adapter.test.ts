@@ -255,7 +255,11 @@ test("a claim is renewed once in 10 s, also after an outage, until the cluster r
     if (beats === 2) throw new Error("no member answers");
     return beats === 4 ? refuse(409, "job.state", "it is over") : ({ wanted: "run" } as never);
   }
-  const { renew } = createLeaseRenewer({ speak }, () => undefined, new AbortController().signal);
+  const { renew } = createLeaseRenewer(
+    { signedCall: speak },
+    () => undefined,
+    new AbortController().signal,
+  );
   renew("c1", 7);
   renew("c1", 7);
   await vi.advanceTimersByTimeAsync(30_000);

@@ -91,7 +91,7 @@ export const fixes: readonly Fix[] = [
       {
         file: "storage/storeFiles/valueReader.ts",
         find: 'hash("sha256", bytes, "binary") === version.valueHash',
-        replace: "bytes.length === fileBytesOf(version)",
+        replace: "bytes.length === sizeInFile(version)",
       },
     ],
   },

@@ -13,8 +13,8 @@ export const beginningRules: readonly Rule[] = [
       },
       {
         file: "state/beginning.ts",
-        find: "if (former === noHash || former !== newest) return isBehind(former);",
-        replace: "return former !== noHash || isBehind(former);",
+        find: "if (former === noHash || former !== newest) return follows(former);",
+        replace: "return former !== noHash || follows(former);",
       },
     ],
     threatens: "safety",
@@ -37,7 +37,7 @@ export const beginningRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/takeover.ts",
-        find: ".filter(({ beginning }) => isFounded(view, beginning))",
+        find: ".filter(({ beginning }) => isKnownBeginning(view, beginning))",
         replace: "",
       },
     ],
@@ -61,7 +61,7 @@ export const beginningRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/promises.ts",
-        find: "beginning === membership.beginning || isFounded(view, beginning)",
+        find: "beginning === membership.beginning || isKnownBeginning(view, beginning)",
         replace: "true",
       },
     ],
@@ -85,7 +85,7 @@ export const beginningRules: readonly Rule[] = [
     edits: [
       {
         file: "state/beginning.ts",
-        find: "return [noHash, ...view.beginnings.slice(0, -1)].some(isBehind);",
+        find: "return [noHash, ...view.beginnings.slice(0, -1)].some(follows);",
         replace: "return true;",
       },
     ],

@@ -73,7 +73,7 @@ export const coldStartRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/takeover.ts",
-        find: "leadership.cold ? missesAnchor(replica, { last, entries }) : null",
+        find: "leadership.cold ? findRollback(replica, { last, entries }) : null",
         replace: "null",
       },
       {

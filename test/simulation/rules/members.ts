@@ -40,7 +40,7 @@ export const memberRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/membershipChanges.ts",
-        find: "left.filter(({ id }) => live.has(id)).length >= quorumSize(left.length)",
+        find: "remaining.filter(({ id }) => live.has(id)).length >= quorumSize(remaining.length)",
         replace: "true",
       },
     ],

@@ -28,7 +28,7 @@ export const recoveryRules: readonly Rule[] = [
     edits: [
       {
         file: "state/membership.ts",
-        find: "const known = cold ? undefined : speakerIn(membership, member.id);",
+        find: "const known = cold ? undefined : validBootInLog(membership, member.id);",
         replace: "const known = cold ? undefined : membership.valid.get(member.id);",
       },
       heirsCountAtOnce,
@@ -75,7 +75,7 @@ export const recoveryRules: readonly Rule[] = [
         find: 'if (status === "normal") return null;',
         replace: "if (status !== null) return null;",
       },
-      { file: "leadership/takeover.ts", find: 'theirs === "normal"', replace: "true" },
+      { file: "leadership/takeover.ts", find: 'bootStatus === "normal"', replace: "true" },
       heirsCountAtOnce,
     ],
     threatens: "safety",

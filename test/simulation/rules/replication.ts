@@ -8,8 +8,8 @@ export const replicationRules: readonly Rule[] = [
     edits: [
       {
         file: "replication/follow.ts",
-        find: "mine !== null && mine.hash !== previous.hash",
-        replace: "mine !== null && mine.index !== previous.index",
+        find: "local !== null && local.hash !== previous.hash",
+        replace: "local !== null && local.index !== previous.index",
       },
     ],
     threatens: "safety",
@@ -32,7 +32,7 @@ export const replicationRules: readonly Rule[] = [
     edits: [
       {
         file: "replication/replicate.ts",
-        find: "reached.set(self.member, durableMatch(replica))",
+        find: "reached.set(self.member, durableIndex(replica))",
         replace: "reached.set(self.member, replica.log.last.index)",
       },
     ],
@@ -93,7 +93,7 @@ export const replicationRules: readonly Rule[] = [
     edits: [
       {
         file: "replication/snapshotTransfer.ts",
-        find: "const suffix = continues ? between(replica.log, at.index, replica.log.last.index) : [];",
+        find: "const suffix = continues ? sliceEntries(replica.log, at.index, replica.log.last.index) : [];",
         replace: "const suffix: never[] = [];",
       },
     ],

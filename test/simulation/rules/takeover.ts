@@ -44,8 +44,8 @@ export const takeoverRules: readonly Rule[] = [
     edits: [
       {
         file: "gate.ts",
-        find: "bind(replica, from, claim.term)",
-        replace: 'claim.kind === "prepare" ? bind(replica, from, claim.term) : stay(replica)',
+        find: "promiseTo(replica, from, claim.term)",
+        replace: 'claim.kind === "prepare" ? promiseTo(replica, from, claim.term) : stay(replica)',
       },
     ],
     threatens: "safety",
@@ -56,7 +56,7 @@ export const takeoverRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/takeover.ts",
-        find: "isHeeded ? contest(replica, leadership, promisedTerm) : replica",
+        find: "isPlausible ? recordHigherTerm(replica, leadership, promisedTerm) : replica",
         replace: "replica",
       },
     ],
@@ -106,7 +106,7 @@ export const takeoverRules: readonly Rule[] = [
         file: "leadership/takeover.ts",
         find: "return stay({ ...replica, leadership: { ...leadership, judged } });",
         replace:
-          "return entries.length > 0 ? mergeEntries(replica, entries) : cutAfter(replica, last.index);",
+          "return entries.length > 0 ? mergeEntries(replica, entries) : truncateAfter(replica, last.index);",
       },
     ],
     threatens: "safety",

@@ -32,7 +32,7 @@ export function recordLeaderContact(
     mandate,
     leader: from,
     active: active || wasActive,
-    goesOn: !active && known !== null && (known.active || known.goesOn),
+    wasActiveBefore: !active && known !== null && (known.active || known.wasActiveBefore),
     heardMs: nowMs,
     heardAwakeMs: wasActive && !active ? known.heardAwakeMs : awakeMs,
     rejoinAskedMs: requestsRejoin ? nowMs : askedMs,

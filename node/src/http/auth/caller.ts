@@ -4,7 +4,7 @@ import { CallError } from "../../runtime/calls/calls.ts";
 import type { Consistency, MayRead, NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError, isDenial } from "../../stateMachine/etcd/errors.ts";
 import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
-import { type Rights, rightsOf } from "../../stateMachine/etcd/rights.ts";
+import { type Rights, resolveRights } from "../../stateMachine/etcd/rights.ts";
 import { singleKey } from "../../store/bytes.ts";
 import { identify, type RequestCredentials } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
@@ -38,7 +38,7 @@ export async function readCallerRights(
   consistency: Consistency = "local",
 ): Promise<Rights> {
   const caller = await identifyCaller(service, credentials, consistency);
-  return service.store.read(consistency, (_store, _at, lookup) => rightsOf(lookup, caller));
+  return service.store.read(consistency, (_store, _at, lookup) => resolveRights(lookup, caller));
 }
 
 export function createReadFilter({ requireRead, requireUser, requireRoot }: Rights): MayRead {

@@ -4,7 +4,7 @@
  */
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { toInterval } from "../../stateMachine/etcd/range.ts";
-import { type Lookup, type Rights, rightsOf } from "../../stateMachine/etcd/rights.ts";
+import { type Lookup, type Rights, resolveRights } from "../../stateMachine/etcd/rights.ts";
 import type { WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import type { Call } from "./context.ts";
@@ -24,7 +24,7 @@ export function readRights({ caller, token }: Call, lookup: Lookup): WatchRights
     return value;
   };
   if (!isCredentialValid(recording, token)) throw new EtcdError("tokenEnded");
-  return { rights: rightsOf(recording, caller), records };
+  return { rights: resolveRights(recording, caller), records };
 }
 
 export function areCurrent({ records }: WatchRights, lookup: Lookup): boolean {

@@ -16,7 +16,8 @@ export function leads(replica: Replica): boolean {
  * leader may exist: this replica's endpoint may have lied about the mandate.
  */
 export function isBetweenTerms({ leadership, awakeMs, setup }: Replica): boolean {
-  if (leadership === null || leadership.stage === "active" || !leadership.goesOn) return false;
+  if (leadership === null || leadership.stage === "active" || !leadership.wasActiveBefore)
+    return false;
   return awakeMs - leadership.quorumAwakeMs <= setup.suspectAfterMs;
 }
 
@@ -30,7 +31,7 @@ export function servingLeaderId(replica: Replica | null): MemberId | null {
   if (replica === null) return null;
   if (leads(replica)) return replica.setup.self.member;
   const { following, view, promised, setup } = replica;
-  if (following === null || !(following.active || following.goesOn)) return null;
+  if (following === null || !(following.active || following.wasActiveBefore)) return null;
   // This replica has taken a term of its own since it last heard that leader.
   if (promised?.leaderBootKey === setup.self.bootKey) return null;
   const isCurrent =

@@ -19,7 +19,7 @@ import {
 } from "../../stateMachine/etcd/leaseCheckpoints.ts";
 import { leaseRecordKey, listLeaseKeysIfFew } from "../../stateMachine/etcd/leases.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
-import { type Lookup, rightsOf } from "../../stateMachine/etcd/rights.ts";
+import { type Lookup, resolveRights } from "../../stateMachine/etcd/rights.ts";
 import * as schema from "../../stateMachine/etcd/schema.ts";
 import { decode, encodeText, MalformedError } from "../../stateMachine/etcd/wire.ts";
 import type { Request } from "../../stateMachine/request.ts";
@@ -120,7 +120,7 @@ async function timeToLive(
     const keys = isWithKeys ? listLeaseKeysIfFew(store.system, lease, at.system) : [];
     if (grantedTTL === null || TTL === null || keys === null) return null;
     if (isWithKeys) {
-      const rights = rightsOf(lookup, caller);
+      const rights = resolveRights(lookup, caller);
       rights.requireUser();
       for (const key of keys) rights.requireRead(singleKey(key));
     }

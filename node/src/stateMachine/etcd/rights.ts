@@ -184,7 +184,7 @@ export const allRights: Rights = {
 };
 
 /** @param caller the user's name from the token or certificate; null if there is none */
-export function rightsOf(lookup: Lookup, caller: string | null): Rights {
+export function resolveRights(lookup: Lookup, caller: string | null): Rights {
   if (!isEnabled(lookup)) return allRights;
   const roles = caller === null ? null : readRoles(lookup, caller);
   if (roles === null) {

@@ -176,12 +176,12 @@ function* executeOp(executor: TxnExecutor, op: RequestOp): Steps<ResponseOp> {
 }
 
 /** Every key of the interval must pass. If there is none, the guard is checked against zeros. */
-function* evaluateGuard({ readPage: pageOf }: TxnExecutor, guard: Compare): Steps<boolean> {
+function* evaluateGuard({ readPage }: TxnExecutor, guard: Compare): Steps<boolean> {
   let found = 0;
   for (const part of visibleIntervals(toInterval(guard.key, guard.range_end))) {
     let rest: Interval | null = part;
     while (rest !== null) {
-      const page = pageOf(rest);
+      const page = readPage(rest);
       const passes = (version: Version) => guardPasses(guard, version);
       const isByValue = guard.target === "VALUE";
       if (!(isByValue ? yield* visitLoaded(page.versions, passes) : page.versions.every(passes))) {

@@ -29,7 +29,7 @@ type Appended = { readonly file: OpenValueFile; readonly offset: number; readonl
 export type ValueAppenderOptions = {
   readonly directory: string;
   readonly disk: Disk;
-  readonly persistence: Pick<WriteRetrier, "until">;
+  readonly persistence: Pick<WriteRetrier, "retry">;
   readonly createFile: () => OpenValueFile;
 };
 
@@ -131,7 +131,7 @@ function createBlockWriter({ directory, disk, persistence }: ValueAppenderOption
     /** Repeats the write until it succeeds. @returns false if the node stops before */
     write: (block: Block) =>
       persistence
-        .until(() => attempt(block))
+        .retry(() => attempt(block))
         .then(
           () => true,
           (error: unknown) => {

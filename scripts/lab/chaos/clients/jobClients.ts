@@ -86,12 +86,12 @@ async function runCreator(client: Client): Promise<void> {
       const deadline = Math.floor(Date.now() / 1_000) + random.integer(5, 60);
       const reviewSeconds = random.integer(1, 5);
       const body = { ...jobSpec, deadline, reviewSeconds };
-      const { id } = await market.speak<Job>("POST /api/v1/jobs", body);
+      const { id } = await market.signedCall<Job>("POST /api/v1/jobs", body);
       own.push(id);
       seen.created.push({ id, creator: market.address });
     } else if (random.chance(0.1) && own.length > 0) {
       recordEnding(
-        await market.speak<Job>("POST /api/v1/jobs/:id/cancel", {}, { id: random.pick(own) }),
+        await market.signedCall<Job>("POST /api/v1/jobs/:id/cancel", {}, { id: random.pick(own) }),
       );
     } else {
       const query = { creator: market.address, status: "submitted" } as const;
@@ -100,10 +100,10 @@ async function runCreator(client: Client): Promise<void> {
       if (job === undefined || job.number % 4 === 0) return;
       const [body, params] = [{ quality: random.integer(0, 100) }, { id: job.id }];
       if (random.chance(0.8)) {
-        recordEnding(await market.speak<Job>("POST /api/v1/jobs/:id/confirm", body, params));
+        recordEnding(await market.signedCall<Job>("POST /api/v1/jobs/:id/confirm", body, params));
         return;
       }
-      await market.speak("POST /api/v1/jobs/:id/dispute", body, params);
+      await market.signedCall("POST /api/v1/jobs/:id/dispute", body, params);
       const outcome = random.chance(0.5)
         ? ({ outcome: "confirmed" } as const)
         : ({ outcome: "refunded", reason: "it is rubbish" } as const);
@@ -117,7 +117,7 @@ async function runWorker(client: Client): Promise<void> {
   /** Claims that the worker has abandoned. */
   const abandoned: JobClaim[] = [];
   const callJob = <Result>(action: string, id: string, body: object = {}) =>
-    market.speak<Result>(`POST /api/v1/jobs/:id/${action}`, body, { id });
+    market.signedCall<Result>(`POST /api/v1/jobs/:id/${action}`, body, { id });
 
   async function submit({ job, fence }: JobClaim): Promise<void> {
     const invoked = nowNs();
@@ -125,9 +125,10 @@ async function runWorker(client: Client): Promise<void> {
     seen.submissions.push({ job, fence, invoked, returned: nowNs() });
   }
 
-  await market.speak("POST /api/v1/workers/register", { capabilities }).catch(() => undefined);
+  await market.signedCall("POST /api/v1/workers/register", { capabilities }).catch(() => undefined);
   await repeat(client, async () => {
-    if (random.chance(0.2)) await market.speak("POST /api/v1/workers/register", { capabilities });
+    if (random.chance(0.2))
+      await market.signedCall("POST /api/v1/workers/register", { capabilities });
     if (random.chance(0.3) && abandoned.length > 0) return submit(random.pick(abandoned));
     const query = { worker: market.address, limit: 5 };
     const available = await call("GET /api/v1/jobs/available", { query });

@@ -28,7 +28,7 @@ function followerOfA(): Replica {
     mandate: mandate(1),
     leader: a,
     active: true,
-    goesOn: false,
+    wasActiveBefore: false,
     heardMs: 0,
     heardAwakeMs: 0,
     rejoinAskedMs: 0,

@@ -20,7 +20,7 @@ const following: Following = {
   mandate: mandate(1),
   leader: a,
   active: true,
-  goesOn: false,
+  wasActiveBefore: false,
   heardMs: 0,
   heardAwakeMs: 0,
   rejoinAskedMs: 0,
@@ -35,7 +35,7 @@ function followerIn(number: number, leader: typeof a, changes: Partial<Following
 test("a follower knows its leader through a mandate that only changes the members", () => {
   expect(servingLeaderId(followerIn(1, a, {}))).toBe(a.member);
   expect(servingLeaderId(followerIn(2, a, {}))).toBe(a.member);
-  const starting = { term: term(2), mandate: mandate(2), active: false, goesOn: true };
+  const starting = { term: term(2), mandate: mandate(2), active: false, wasActiveBefore: true };
   expect(servingLeaderId(followerIn(2, a, starting))).toBe(a.member);
 });
 
@@ -49,18 +49,21 @@ test.each([
   ["starting", false, false],
   ["starting", true, true],
   ["gathering", true, true],
-] as const)("named leader, %s, active before: %s, leads: %s", (stage, goesOn, isLeading) => {
-  const replica = registered(a, viewOf(roster, 1, a), [b, c]);
-  const leadership = replica.leadership;
-  if (leadership === null) throw new Error("expected a leadership");
-  const held = { ...leadership, stage, goesOn } as Leadership;
-  expect(leads({ ...replica, leadership: held })).toBe(isLeading);
-});
+] as const)(
+  "named leader, %s, active before: %s, leads: %s",
+  (stage, wasActiveBefore, isLeading) => {
+    const replica = registered(a, viewOf(roster, 1, a), [b, c]);
+    const leadership = replica.leadership;
+    if (leadership === null) throw new Error("expected a leadership");
+    const held = { ...leadership, stage, wasActiveBefore } as Leadership;
+    expect(leads({ ...replica, leadership: held })).toBe(isLeading);
+  },
+);
 
 test("a leader that goes on leads no more once no quorum has joined it in time", () => {
   const replica = registered(a, viewOf(roster, 1, a), [b, c]);
   const held = replica.leadership ?? expect.unreachable();
-  const leadership = { ...held, goesOn: true };
+  const leadership = { ...held, wasActiveBefore: true };
   const lastMs = held.quorumAwakeMs + replica.setup.suspectAfterMs;
   expect(leads({ ...replica, leadership, awakeMs: lastMs })).toBe(true);
   expect(leads({ ...replica, leadership, awakeMs: lastMs + 1 })).toBe(false);

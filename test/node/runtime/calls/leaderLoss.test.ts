@@ -15,7 +15,7 @@ function follower() {
     mandate: mandate(1),
     leader: a,
     active: true,
-    goesOn: false,
+    wasActiveBefore: false,
     heardMs: 0,
     heardAwakeMs: 0,
     rejoinAskedMs: 0,

@@ -24,7 +24,7 @@ function follower() {
       mandate: mandate(1),
       leader: a,
       active: true,
-      goesOn: false,
+      wasActiveBefore: false,
       heardMs: clockMs,
       heardAwakeMs: clockMs,
       rejoinAskedMs: 0,

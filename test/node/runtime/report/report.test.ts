@@ -121,7 +121,7 @@ function heard(member: MemberId, commitIndex: number): Peer {
 function hearing(replica: Replica, commitIndex: number): Replica {
   const peers = new Map([[otherSeat.bootKey, heard(otherSeat.id, commitIndex)]]);
   const leader = { member: otherSeat.id, bootKey: otherSeat.bootKey };
-  const said = { active: true, goesOn: false };
+  const said = { active: true, wasActiveBefore: false };
   const following = {
     term: term(2),
     mandate: mandate(2),

@@ -210,8 +210,8 @@ test("a job fails after three failed attempts, and reports the last error", () =
 });
 
 test.each([
-  ["a creator who says nothing has confirmed", [], "confirmed", 500],
-  ["where no arbiter speaks, the job has failed, and blames nobody", ["dispute"], "failed", 500],
+  ["a result is confirmed if its creator does not review it in time", [], "confirmed", 500],
+  ["a disputed job fails without blame if no arbiter decides", ["dispute"], "failed", 500],
 ] as const)("%s", async (_, calls, status, score) => {
   const market = createMarket();
   market.register(ann);

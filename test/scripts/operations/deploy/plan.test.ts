@@ -92,7 +92,7 @@ test("each step uses between a third and all of its planned gas, and the plan is
   const signer = chainSigner((step, { gasUsed }) => {
     shares.push([step.what, Number(gasUsed) / Number(step.gas)]);
   });
-  expect(await sendSteps(rpc, steps, { signer, tell })).toEqual([]);
+  expect(await sendSteps(rpc, steps, { signer, log: tell })).toEqual([]);
   expect(shares).toHaveLength(14);
   expect(shares.filter(([, share]) => share > 1 || share < 1 / 3)).toEqual([]);
   expect(await missing(wanted)).toEqual({ steps: [], refusals: [], problems: [], later: [] });
@@ -103,7 +103,7 @@ test("a deployment that is interrupted after any step resumes with the next one"
   let { steps } = await missing(wanted);
   while (steps.length > 0) {
     const [next, ...rest] = steps;
-    await sendSteps(rpc, next === undefined ? [] : [next], { signer: chainSigner(), tell });
+    await sendSteps(rpc, next === undefined ? [] : [next], { signer: chainSigner(), log: tell });
     steps = (await missing(wanted)).steps;
     expect(steps).toEqual(rest);
   }
@@ -112,7 +112,7 @@ test("a deployment that is interrupted after any step resumes with the next one"
 test("a new release adds its compose hash, and only --prune removes the old one", async () => {
   const wanted = await wantedNow();
   const whatOf = async (each: DesiredState) => (await missing(each)).steps.map(({ what }) => what);
-  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
+  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), log: tell });
   const [old, next] = [hashOf("c1"), hashOf("c2")];
   const deployment = { ...wanted.deployment, composeHashes: [old, next] };
   const rolled = { ...wanted, deployment, composeHashes: [next] };
@@ -125,7 +125,7 @@ test("a new release adds its compose hash, and only --prune removes the old one"
 
 test("a spare token is lent before another is minted", async () => {
   const wanted = await wantedNow();
-  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
+  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), log: tell });
   const members = { ...wanted.deployment.members, node2: walletOf("a2"), node3: null };
   const { steps } = await missing({ ...wanted, deployment: { ...wanted.deployment, members } });
   expect(steps.map(({ what }) => what)).toEqual([
@@ -139,7 +139,7 @@ test("a replaced member's token is taken back and lent again", async () => {
   const wanted = await wantedNow();
   const { deployment } = wanted;
   const [old, next] = [walletOf("a1"), walletOf("a3")];
-  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
+  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), log: tell });
   const members = { node1: next, node2: walletOf("a2") };
   const replaced = { ...wanted, deployment: { ...deployment, members, lost: [old] } };
   const { steps } = await missing(replaced);
@@ -148,7 +148,7 @@ test("a replaced member's token is taken back and lent again", async () => {
     `lend token 1 to node1, ${next}`,
     `lend token 2 to node2, ${walletOf("a2")}`,
   ]);
-  expect(await sendSteps(rpc, steps, { signer: chainSigner(), tell })).toEqual([]);
+  expect(await sendSteps(rpc, steps, { signer: chainSigner(), log: tell })).toEqual([]);
   expect(await missing(replaced)).toMatchObject({ steps: [], later: [] });
 });
 
@@ -157,7 +157,7 @@ test("steps that another owner must send are left to that owner", async () => {
   const other = walletOf("0f");
   const found = await readChain(rpc, wanted, { isDeployed: false, owner: other });
   const { steps } = planDeployment(wanted, found);
-  const left = await sendSteps(rpc, steps, { signer: chainSigner(), tell });
+  const left = await sendSteps(rpc, steps, { signer: chainSigner(), log: tell });
   expect(left).toEqual(steps.filter(({ by }) => by === other));
   const { steps: after } = await missing(wanted);
   expect(after.map(({ by }) => by)).toEqual(left.map(() => owner));
@@ -258,7 +258,7 @@ test("a creation that leaves no contract stops all later steps", async () => {
   );
   const sent: string[] = [];
   const signer = chainSigner(({ what }) => sent.push(what));
-  const carried = sendSteps(rpc, elsewhere, { signer, tell });
+  const carried = sendSteps(rpc, elsewhere, { signer, log: tell });
   await expect(carried).rejects.toThrow(
     /^cannot deploy the membership .* shows no contract there$/,
   );

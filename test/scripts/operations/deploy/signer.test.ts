@@ -31,7 +31,7 @@ async function signerAt(priceMax = 10n * gwei, by: Partial<SignerOptions> = { un
   const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax });
   if (signer === null) throw new Error("nobody signs");
-  const send = () => sendSteps(rpc, [step], { signer, tell: () => undefined }).then(() => "sent");
+  const send = () => sendSteps(rpc, [step], { signer, log: () => undefined }).then(() => "sent");
   return { send };
 }
 

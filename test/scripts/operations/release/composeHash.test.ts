@@ -90,10 +90,10 @@ test("a file that names no image is reported", () => {
 });
 
 test.each<readonly [string, Uint8Array, RegExp]>([
-  ["no JSON", bytes("services:"), /^it is no app-compose\.json: .*JSON/],
-  ["no object", bytes("[]"), /^it is no app-compose\.json: expected a JSON object$/],
-  ["no UTF-8", new Uint8Array([0x22, 0xff, 0x22]), /^it is no app-compose\.json: .*utf-8/i],
-  ["a byte order mark", bytes("\uFEFF{}"), /^it is no app-compose\.json: .*JSON/],
+  ["no JSON", bytes("services:"), /^it is not an app-compose\.json: .*JSON/],
+  ["no object", bytes("[]"), /^it is not an app-compose\.json: expected a JSON object$/],
+  ["no UTF-8", new Uint8Array([0x22, 0xff, 0x22]), /^it is not an app-compose\.json: .*utf-8/i],
+  ["a byte order mark", bytes("\uFEFF{}"), /^it is not an app-compose\.json: .*JSON/],
 ])("%s is refused", (_, file, complaint) => {
   expect(() => findUnpinnedInputs(file)).toThrow(complaint);
 });

@@ -30,7 +30,7 @@ async function found(tlsKey: string, ...identities: readonly (TlsIdentity | null
   const peers = await Promise.all(
     identities.map(async (identity) => {
       const line = createNodeClient(await serve(identity), patienceMs);
-      expect(await line.ask(z.object({}), "/status")).toEqual({ kind: "answer", value: {} });
+      expect(await line.fetchJson(z.object({}), "/status")).toEqual({ kind: "answer", value: {} });
       return line.peers();
     }),
   );
@@ -78,12 +78,12 @@ test("a redirect is not followed, and an endless response is aborted", async () 
     response.writeHead(302, { location: elsewhere }).end(),
   );
   const line = createNodeClient(redirecting, patienceMs);
-  const asked = await line.ask(z.object({}), "/status");
+  const asked = await line.fetchJson(z.object({}), "/status");
   expect(asked).toEqual({ kind: "none", reason: "/status: status 302" });
   expect(line.peers().map((peer) => peer?.key)).toEqual([enclave.tlsKey]);
 
   const silent = await serve(enclave, (_, response) => void response.write("{"));
-  const late = await createNodeClient(silent, 200).ask(z.object({}), "/status");
+  const late = await createNodeClient(silent, 200).fetchJson(z.object({}), "/status");
   expect(late).toEqual({ kind: "none", reason: "/status: no answer in 200 ms" });
   const endless = await serve(enclave, (_, response) => {
     const more = () => {
@@ -92,7 +92,7 @@ test("a redirect is not followed, and an endless response is aborted", async () 
     response.on("drain", more);
     more();
   });
-  expect(await createNodeClient(endless, patienceMs).ask(z.object({}), "/status")).toEqual({
+  expect(await createNodeClient(endless, patienceMs).fetchJson(z.object({}), "/status")).toEqual({
     kind: "none",
     reason: "/status: more than 8388608 bytes",
   });

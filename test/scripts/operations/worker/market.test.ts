@@ -17,7 +17,7 @@ test("a token goes with every call that may need one", async () => {
   });
   const market = await openMarket({ members: [member], signer, contract: null, token: "mine" });
   await market.ask("GET /asked");
-  await market.speak("POST /spoken");
+  await market.signedCall("POST /spoken");
   await market.proof("key");
   await market.raw("GET", "/raw", {});
   const paths = ["/asked", "/spoken", "/proof", "/raw"];
@@ -71,7 +71,7 @@ test("a signed call continues after a nonce that was used while the clock was ah
     response.writeHead(409).end(JSON.stringify({ ...problem, last: used }));
   });
   const market = await openMarket({ members: [member], signer, contract: null });
-  await market.speak("POST /api/v1/workers/heartbeat");
+  await market.signedCall("POST /api/v1/workers/heartbeat");
   expect(said).toEqual([expect.any(Number), used + 1]);
 });
 

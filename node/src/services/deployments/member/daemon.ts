@@ -91,7 +91,7 @@ export async function runWorkloads(
         at,
         addresses: at.addresses,
         folder: at.folder,
-        guarded: guard,
+        guard,
         boot,
         readReplica: (replicaKey: string) => at.read(({ replicas }) => replicas.get(replicaKey)),
         readVolumes: ({ deployment, volumes = [] }: Replica) =>
@@ -125,7 +125,7 @@ export async function runWorkloads(
       images.update(workloadHost, deployments);
       deleter.update(workloadHost, view.unwanted);
     }
-    heartbeats.say(
+    heartbeats.send(
       {
         capacity: engineState?.capacity ?? null,
         sealed: engineState?.sealed ?? null,
@@ -161,7 +161,10 @@ function createHeartbeatSender(at: MemberContext, report: HeartbeatReport, boot:
       const [beatBoot, nth] = self?.beat.split("/") ?? [];
       return lastAccepted.nth > 0 && beatBoot === boot.id && Number(nth) >= lastAccepted.nth;
     },
-    say(heartbeat: Omit<Heartbeat, "beat">, { self, isBusy }: Pick<View, "self" | "isBusy">): void {
+    send(
+      heartbeat: Omit<Heartbeat, "beat">,
+      { self, isBusy }: Pick<View, "self" | "isBusy">,
+    ): void {
       const {
         replicas,
         images,

@@ -36,7 +36,7 @@ export type SupervisorDependencies = {
   readonly loadEnv: (deployment: Deployment) => Promise<Readonly<Record<string, string>>>;
   /** The headers that authenticate the engine at a registry. */
   readonly loadRegistryAuth: (deployment: Deployment) => Promise<Readonly<Record<string, string>>>;
-  readonly guarded: Pick<GuardClient, "mayStart">;
+  readonly guard: Pick<GuardClient, "waitUntilSafeToStart">;
   readonly boot: Pick<Boot, "begins">;
   /** Returns the replica's present row. */
   readonly readReplica: (replicaKey: string) => Replica | undefined;
@@ -62,7 +62,7 @@ type ReplicaContext = SupervisorDependencies & {
   readonly replica: Replica;
   /** Aborted when the replica is to end. */
   readonly signal: AbortSignal;
-  say(state: State, details?: Partial<ReplicaReport>): void;
+  setState(state: State, details?: Partial<ReplicaReport>): void;
   /** null if it has no container here. */
   find(): Promise<Container | null>;
   /** Call it before creating a container. @throws the reason of `signal` if another boot has started the replica */
@@ -103,7 +103,7 @@ export function superviseReplica(
     signal,
     replicaKey,
     folder: join(dependencies.folder, socketFolderName(replicaKey)),
-    say(state, { reason = null, ...details } = {}) {
+    setState(state, { reason = null, ...details } = {}) {
       const short = reason && truncateReason(reason);
       reported = { ...reported, exitCode: null, urls: [], ...details, reason: short, state };
     },
@@ -115,7 +115,7 @@ export function superviseReplica(
     async claim() {
       if (wasHere) return;
       // The log only records which boot started a replica if something is reported about it.
-      if (replica.atMostOnce && reported.state === "pending") context.say("pulling");
+      if (replica.atMostOnce && reported.state === "pending") context.setState("pulling");
       wasHere = await dependencies.boot.begins(() => dependencies.readReplica(replicaKey), signal);
       if (wasHere) return;
       why = "its container is not here, and may run on where this member ran before";
@@ -128,13 +128,13 @@ export function superviseReplica(
     const isToRun = deployment !== null && replica.wanted;
     const socket = isToRun ? await runWithSocket(context, deployment, () => reported) : null;
     const hasClients = reported.state === "healthy" && reported.urls.length > 0;
-    context.say("stopping", { reason: why });
+    context.setState("stopping", { reason: why });
     if (hasClients && !isUrgent) await pause(drainMs);
     await removeReplica(context, socket, () => (isUrgent ? 0 : stopGraceSeconds(replica)));
     isGone = true;
   }
 
-  runLifecycle().catch((error) => context.say("exited", { reason: getErrorMessage(error) }));
+  runLifecycle().catch((error) => context.setState("exited", { reason: getErrorMessage(error) }));
   return {
     report: () => reported,
     isGone: () => isGone,
@@ -176,14 +176,14 @@ async function runWithSocket(
 
 /** Retries until the socket is open. @returns null once the replica is to end */
 async function openWithRetries(
-  { signal, say }: ReplicaContext,
+  { signal, setState }: ReplicaContext,
   open: () => Promise<WorkloadSocket>,
 ): Promise<WorkloadSocket | null> {
   for (let failures = 0; !signal.aborted; failures += 1) {
     try {
       return await open();
     } catch (error) {
-      say("exited", { reason: `its socket cannot be opened: ${getErrorMessage(error)}` });
+      setState("exited", { reason: `its socket cannot be opened: ${getErrorMessage(error)}` });
       await pause(restartDelayMs(failures), undefined, { signal }).catch(() => undefined);
     }
   }
@@ -195,7 +195,7 @@ async function runWithRestarts(
   deployment: Deployment,
   reported: () => ReplicaReport,
 ): Promise<void> {
-  const { signal, say } = context;
+  const { signal, setState } = context;
   // A finished task stays finished, even if its container was lost.
   if (isDone(context.replica, deployment.spec)) return;
   let isFirst = true;
@@ -210,18 +210,18 @@ async function runWithRestarts(
     const { reason, exitCode } = ended;
     if (!ended.isKnown) {
       // The container may still run, and is then found again.
-      say("unhealthy", { reason });
+      setState("unhealthy", { reason });
       await pause(engineRetryMs, undefined, { signal });
       continue;
     }
     isFirst = false;
-    say("exited", { reason, exitCode });
+    setState("exited", { reason, exitCode });
     const { restart } = deployment.spec.policy;
     if (restart === "never" || isDone({ state: "exited", exitCode }, deployment.spec)) return;
     if (performance.now() - startedMs > backoffResetMs) failures = 0;
     await pause(restartDelayMs(failures), undefined, { signal });
     failures += 1;
-    say("exited", { reason, exitCode, restarts: reported().restarts + 1 });
+    setState("exited", { reason, exitCode, restarts: reported().restarts + 1 });
   }
 }
 
@@ -262,10 +262,10 @@ async function startNewContainer(
     replica,
     folder,
     signal,
-    say,
-    loadEnv: envOf,
-    loadRegistryAuth: loginOf,
-    guarded,
+    setState,
+    loadEnv,
+    loadRegistryAuth,
+    guard,
   } = context;
   if (isOutdated(context, deployment)) throw new Error("its deployment has changed meanwhile");
   requireNotMemberPort(workloadHost.endpoint, replica.published, context.addresses());
@@ -274,11 +274,11 @@ async function startNewContainer(
   const { spec: template, image: known } = deployment;
   const image = known ?? template.image;
   const volumes = await ensureImage(workloadHost.engine, image, () => {
-    say("pulling");
-    return loginOf(deployment);
+    setState("pulling");
+    return loadRegistryAuth(deployment);
   });
-  say("starting");
-  const env = await envOf(deployment);
+  setState("starting");
+  const env = await loadEnv(deployment);
   const mounts = await mountVolumes(workloadHost, template, context.readVolumes(replica));
   signal.throwIfAborted();
   const id = await createContainer(workloadHost, {
@@ -291,7 +291,7 @@ async function startNewContainer(
     folder,
     aloneMsMax: replica.stopAfterDisconnectMs,
   });
-  await guarded.mayStart(replica);
+  await guard.waitUntilSafeToStart(replica);
   signal.throwIfAborted();
   await startContainer(workloadHost, id);
   return inspectContainer(workloadHost, id);
@@ -303,7 +303,7 @@ const isOutdated = ({ replica }: ReplicaContext, { generation }: Deployment): bo
 
 /** Retries until nothing is left of the replica. */
 async function removeReplica(
-  { workloadHost, folder, say, find }: ReplicaContext,
+  { workloadHost, folder, setState, find }: ReplicaContext,
   socket: WorkloadSocket | null,
   seconds: () => number,
 ): Promise<void> {
@@ -315,7 +315,7 @@ async function removeReplica(
       await rm(folder, { recursive: true, force: true });
       return;
     } catch (error) {
-      say("stopping", { reason: getErrorMessage(error) });
+      setState("stopping", { reason: getErrorMessage(error) });
       await pause(restartDelayMs(failures));
     }
   }

@@ -25,7 +25,7 @@ export type GuardClient = {
    *
    * @throws Error with what is missing
    */
-  mayStart(replica: Replica): Promise<void>;
+  waitUntilSafeToStart(replica: Replica): Promise<void>;
 };
 
 const responseTimeoutMs = 2_000;
@@ -67,7 +67,7 @@ export function createGuardClient({ socket, folder, heardAtMs }: GuardOptions): 
           throw new Error("the guard was started, but does not respond");
       }
     },
-    async mayStart({ stopAfterDisconnectMs }) {
+    async waitUntilSafeToStart({ stopAfterDisconnectMs }) {
       if (stopAfterDisconnectMs === null) return;
       for (const waitStartMs = nowMs(); !isGuardAlive(); await pause(pollIntervalMs)) {
         if (nowMs() - waitStartMs > startMsMax) throw new Error("its guard does not start");
@@ -98,7 +98,7 @@ async function start(
   guardOptions: GuardOptions,
 ): Promise<void> {
   const { socket, folder, heardAtMs } = guardOptions;
-  const { own, toEnginePath: seen } = machine;
+  const { own, toEnginePath } = machine;
   const { image, user, capabilities, groups } = own ?? (await describeThisProcess(engine));
   const body = {
     Image: image,
@@ -119,7 +119,11 @@ async function start(
       SecurityOpt: ["no-new-privileges:true"],
       Mounts: [
         ...(own === null ? await programFolders() : []),
-        ...[socket, folder].map((path) => ({ Type: "bind", Source: seen(path), Target: path })),
+        ...[socket, folder].map((path) => ({
+          Type: "bind",
+          Source: toEnginePath(path),
+          Target: path,
+        })),
       ],
     },
   };

@@ -18,7 +18,7 @@ type WatchContext = {
   readonly workloadHost: WorkloadHost;
   /** Aborted when the replica is to end. */
   readonly signal: AbortSignal;
-  say(state: State, details?: Partial<ReplicaReport>): void;
+  setState(state: State, details?: Partial<ReplicaReport>): void;
 };
 
 const firstCheckMs = 1_000;
@@ -27,7 +27,7 @@ const idleWaitMs = 3_600_000;
 
 /** @param health null: a running container is healthy @returns what was wrong with it; null if it ended by itself */
 export async function watch(
-  { workloadHost, signal, say }: WatchContext,
+  { workloadHost, signal, setState }: WatchContext,
   health: Health | null,
   container: Container,
 ): Promise<string | null> {
@@ -37,7 +37,7 @@ export async function watch(
   const check =
     health && createHealthCheck(health, { engine: workloadHost.engine, container: id, addressOf });
   const startedMs = performance.now();
-  say("starting", { urls });
+  setState("starting", { urls });
   let [waitMs, failures, wasHealthy] = [firstCheckMs, 0, false];
   for (let ending = waitForExit(workloadHost, id); ; waitMs = health?.everyMs ?? idleWaitMs) {
     const hasEnded = await Promise.race([
@@ -51,18 +51,18 @@ export async function watch(
     }
     if (health === null || check === null) {
       // A container that ends at once was never healthy.
-      say("healthy", { urls });
+      setState("healthy", { urls });
       continue;
     }
     const problem = await check(signal).then(() => null, getErrorMessage);
     signal.throwIfAborted();
     if (problem === null) {
       [failures, wasHealthy] = [0, true];
-      say("healthy", { urls });
+      setState("healthy", { urls });
     } else if (wasHealthy || performance.now() - startedMs >= health.startMs) {
       failures += 1;
-      say("unhealthy", { reason: problem, urls });
+      setState("unhealthy", { reason: problem, urls });
       if (failures >= health.failuresMax) return `it is unhealthy: ${problem}`;
-    } else say("starting", { reason: `not healthy yet: ${problem}`, urls });
+    } else setState("starting", { reason: `not healthy yet: ${problem}`, urls });
   }
 }

@@ -31,7 +31,7 @@ function hostOfOne(taken?: string): WorkloadHost & { nameOf: () => string | unde
   };
   return {
     engine: { json },
-    machine: { seen: (folder: string) => folder, publishedAt: [] },
+    machine: { toEnginePath: (folder: string) => folder, publishedAt: [] },
     label: "cluster=0123456789abcdef",
     nameOf: () => name,
   } as unknown as ReturnType<typeof hostOfOne>;

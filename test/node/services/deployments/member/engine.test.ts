@@ -75,7 +75,7 @@ test("a missing socket is unreachable, and a server that is not an engine gives 
   });
   const socket = await engineThat((_, response) => response.end('{"NCPU":"two"}'));
   const whose = { endpoint: "http://127.0.0.1:8081", folder: "/data" };
-  await expect(findWorkloadHost(socket, whose)).rejects.toThrow("is no container engine");
+  await expect(findWorkloadHost(socket, whose)).rejects.toThrow("is not a container engine");
 });
 
 test("response bytes beyond the limit are dropped", async () => {

@@ -28,7 +28,7 @@ test("the guard's image is created once per machine", async () => {
         if (path === "/containers/1/start") guard.listen(join(folder, guardSocket));
       },
     };
-    const machine = { own: null, seen: (path: string) => path };
+    const machine = { own: null, toEnginePath: (path: string) => path };
     const workloadHost = { engine, machine, label: "a=b" } as unknown as WorkloadHost;
     await createGuardClient({ socket: "/engine.sock", folder, heardAtMs: nowMs }).update(
       workloadHost,
