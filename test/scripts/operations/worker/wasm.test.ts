@@ -114,9 +114,9 @@ test("an endless module stops once its worker is killed", async () => {
     output: folder,
   };
   const main = `
-    import { wasmProgram } from "./scripts/commands/work/wasm.ts";
+    import { createWasmProgram } from "./scripts/operations/worker/wasm.ts";
     const module = Buffer.from("${modules.loops}", "base64");
-    await wasmProgram({ fetch: async () => module }).start(${JSON.stringify(task)});
+    await createWasmProgram({ fetch: async () => module }).start(${JSON.stringify(task)});
     console.log("begun");`;
   const worker = spawn(process.execPath, ["--input-type=module", "--eval", main]);
   await once(worker.stdout, "data");
