@@ -1,108 +1,161 @@
-import { globSync, readFileSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+/** The rules for imports. docs/architecture.md explains the layers. */
+import { readFileSync } from "node:fs";
+import { relative } from "node:path";
 import { describe, expect, test } from "vitest";
 import { services } from "../../node/src/services/registry.ts";
+import {
+  findCycles,
+  type Import,
+  listImports,
+  listSources,
+  readSpecifiers,
+} from "../support/imports.ts";
 
-/** Outermost first. A module may import from itself or from a row below, but never from a sibling. */
-type Rows = readonly (readonly string[])[];
-const root = "node/src";
-const rows: Rows = [
-  ["main"],
-  ["compose"],
-  ["parts", "testing"],
+/** Outermost first. A module may import from itself or from a layer below, but never from a sibling. */
+type Layers = readonly (readonly string[])[];
+
+const node = "node/src";
+const nodeLayers: Layers = [
+  ["main", "console"],
+  ["startNode"],
+  ["startup", "testing"],
   ["files"],
   ["chain", "config", "http", "storage", "tee", "telemetry", "transport"],
   ["runtime"],
   ["services"],
   ["framework"],
-  ["commands"],
+  ["stateMachine"],
   ["store"],
   ["consensus"],
   ["errors", "folder", "textFile", "walletSignature"],
 ];
-/** `build` is for people who change the project. The last row is everything outside the scripts. */
-const scriptRows: Rows = [
+/** The last layer is everything outside the scripts. */
+const scriptLayers: Layers = [
+  ["dstack-cluster"],
   ["main"],
   ["program", "examples"],
   ["commands", "build"],
+  ["lab"],
+  ["local"],
+  ["operations"],
   ["target"],
-  ["testbed"],
+  ["contracts"],
   ["lib"],
   [".."],
 ];
 /** Modules that may import no package at all. */
-const pure = ["commands", "consensus", "errors", "store"];
+const pureModules = ["stateMachine", "consensus", "errors", "store"];
+/** The commands that run, show or test a cluster on this machine. All others are for operators. */
+const localCommands = [
+  ...["start", "stop", "status", "members"],
+  ...["fault", "demo", "chaos", "soak", "bench", "sim"],
+];
 
-const moduleOf = (path: string): string => path.split("/")[0]?.replace(/\.ts$/, "") ?? "";
-const importsOf = (folder: string, file: string): string[] =>
-  [...readFileSync(join(folder, file), "utf8").matchAll(/\b(?:from|import) ?\(?"([^"]+)"/g)].map(
-    (match) => match[1] ?? "",
-  );
+/** The folder or file directly below `folder` that holds `path`. */
+function findModule(folder: string, path: string): string {
+  const [name = ""] = relative(folder, path).split("/");
+  return name.replace(/\.[jt]s$/, "");
+}
 
-const filesIn = (folder: string): string[] => globSync("**/*.ts", { cwd: folder });
-const files = filesIn(root);
+function format({ from, to }: Import): string {
+  return `${from} -> ${to}`;
+}
 
 describe.each([
-  [root, rows],
-  ["scripts", scriptRows],
-])("in %s", (folder, its) => {
-  const rowOf = (name: string): number => its.findIndex((row) => row.includes(name));
+  [node, nodeLayers],
+  ["scripts", scriptLayers],
+])("in %s", (folder, layers) => {
+  const findLayer = (path: string) =>
+    layers.findIndex((layer) => layer.includes(findModule(folder, path)));
 
-  test("every module has a row", () => {
-    expect(
-      filesIn(folder)
-        .map(moduleOf)
-        .filter((name) => rowOf(name) < 0),
-    ).toEqual([]);
+  test("every module has a layer", () => {
+    expect(listSources(folder).filter((file) => findLayer(file) < 0)).toEqual([]);
   });
 
   test("imports point inward", () => {
-    const outward = filesIn(folder).flatMap((file) =>
-      importsOf(folder, file)
-        .filter((specifier) => specifier.startsWith("."))
-        .map((specifier) => relative(folder, join(folder, dirname(file), specifier)))
-        .filter((target) => moduleOf(target) !== moduleOf(file))
-        .filter((target) => rowOf(moduleOf(target)) <= rowOf(moduleOf(file)))
-        .map((target) => `${file} -> ${target}`),
+    const outward = listImports(folder)
+      .filter(({ from, to }) => findModule(folder, from) !== findModule(folder, to))
+      .filter(({ from, to }) => findLayer(to) <= findLayer(from));
+    expect(outward.map(format)).toEqual([]);
+  });
+});
+
+describe("import cycles", () => {
+  test("a cycle is reported with its files", () => {
+    const imports = ["ab", "bc", "ad", "dc", "cb"].map(([from = "", to = ""]) => ({ from, to }));
+    expect(findCycles(imports)).toEqual(["b -> c -> b"]);
+  });
+
+  test("no files import each other in a cycle, not even their types", () => {
+    const imports = ["node", "scripts", "simulator", "test"].flatMap(listImports);
+    expect(findCycles(imports)).toEqual([]);
+  });
+
+  test.each([`${node}/http`, `${node}/services`])(
+    "no subfolders of %s import each other in a cycle",
+    (folder) => {
+      const imports = listImports(folder)
+        .map(({ from, to }) => ({ from: findModule(folder, from), to: findModule(folder, to) }))
+        .filter(({ from, to }) => from !== to);
+      expect(findCycles(imports)).toEqual([]);
+    },
+  );
+});
+
+describe("the commands", () => {
+  const folder = "scripts/commands";
+  // `table` is not a command: it lists them.
+  const imports = listImports(folder).filter(({ from }) => findModule(folder, from) !== "table");
+
+  test("no command imports another", () => {
+    const sideways = imports.filter(
+      ({ from, to }) => !["..", "shared", findModule(folder, from)].includes(findModule(folder, to)),
     );
-    expect(outward).toEqual([]);
+    expect(sideways.map(format)).toEqual([]);
+  });
+
+  test("no operator command imports the lab, the local cluster, the simulator or tests", () => {
+    const forbidden = imports
+      .filter(({ from }) => !localCommands.includes(findModule(folder, from)))
+      .filter(({ to }) => /^(?:scripts\/(?:lab|local)|simulator|test)\//.test(to));
+    expect(forbidden.map(format)).toEqual([]);
   });
 });
 
 test("the pure modules import no package", () => {
-  const packages = files
-    .filter((file) => pure.includes(moduleOf(file)))
-    .flatMap((file) => importsOf(root, file).filter((specifier) => !specifier.startsWith(".")));
+  const packages = listSources(node)
+    .filter((file) => pureModules.includes(findModule(node, file)))
+    .flatMap((file) => readSpecifiers(file).filter((specifier) => !specifier.startsWith(".")));
   expect(packages).toEqual([]);
 });
 
-test("no file but main reads the environment", () => {
-  const readers = files.filter((file) =>
-    readFileSync(join(root, file), "utf8").includes("process.env"),
+test("only main reads the environment", () => {
+  const readers = listSources(node).filter((file) =>
+    readFileSync(file, "utf8").includes("process.env"),
   );
-  expect(readers).toEqual(["main.ts"]);
+  expect(readers).toEqual([`${node}/main.ts`]);
 });
 
-describe("what clients can do is known to the services alone", () => {
-  const others = files.filter((file) => moduleOf(file) !== "services");
+describe("the core of the node knows no service", () => {
+  const isCore = (file: string) => !["services", "console"].includes(findModule(node, file));
 
-  test("nobody but parts imports from there, and only the list of services", () => {
-    const imported = others.flatMap((file) =>
-      importsOf(root, file)
-        .filter((specifier) => specifier.includes("/services/"))
-        .map((specifier) => `${moduleOf(file)} -> ${specifier}`),
-    );
-    expect(new Set(imported)).toEqual(new Set(["parts -> ../services/load.ts"]));
+  test("only the start-up code imports from services, and only their list", () => {
+    const imported = listImports(node)
+      .filter(({ from, to }) => isCore(from) && findModule(node, to) === "services")
+      .map(({ from, to }) => `${findModule(node, from)} -> ${to}`);
+    expect(new Set(imported)).toEqual(new Set([`startup -> ${node}/services/load.ts`]));
   });
 
-  test("no other file says one of their paths", () => {
-    const begins = new Set(
+  test("no file of the core names a service's route", () => {
+    const prefixes = new Set(
       services.flatMap(({ calls }) => calls.map(({ path }) => path.split("/:")[0])),
     );
     // After a letter, it is part of another path or of a key.
-    const said = new RegExp(`(?<![\\w/.-])(?:${[...begins].join("|")})(?![\\w.-])`);
-    expect(said.test('"POST /increment"')).toBe(true);
-    const sayers = others.filter((file) => said.test(readFileSync(join(root, file), "utf8")));
-    expect(sayers).toEqual([]);
+    const route = new RegExp(`(?<![\\w/.-])(?:${[...prefixes].join("|")})(?![\\w.-])`);
+    expect(route.test('"POST /increment"')).toBe(true);
+    const naming = listSources(node)
+      .filter(isCore)
+      .filter((file) => route.test(readFileSync(file, "utf8")));
+    expect(naming).toEqual([]);
   });
 });
