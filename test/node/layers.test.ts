@@ -109,7 +109,8 @@ describe("the commands", () => {
 
   test("no command imports another", () => {
     const sideways = imports.filter(
-      ({ from, to }) => !["..", "shared", findModule(folder, from)].includes(findModule(folder, to)),
+      ({ from, to }) =>
+        !["..", "shared", findModule(folder, from)].includes(findModule(folder, to)),
     );
     expect(sideways.map(format)).toEqual([]);
   });

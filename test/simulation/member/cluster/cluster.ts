@@ -7,7 +7,7 @@ import { newestVersion } from "../../../../node/src/stateMachine/clusterVersion.
 import { letterAt, memberAt } from "../../names.ts";
 import { Violation } from "../../oracle/violation.ts";
 import type { Scenario } from "../scenario.ts";
-import { VirtualDisk } from "../system/disk.ts";
+import { mountedDisks, VirtualDisk } from "../system/disk.ts";
 import {
   createProcess,
   fail,
@@ -61,7 +61,8 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
     machine.boots += 1;
     const { site, boots, disk, wallClock } = machine;
     const stepMs = scenario.stepMs * (0.5 + random().float());
-    const process = createProcess({ name: `${letterAt(site)}${boots}`, stepMs, disk, wallClock });
+    const process = createProcess({ name: `${letterAt(site)}${boots}`, stepMs, wallClock });
+    mountedDisks.set(process, disk);
     const running: Running = { process, node: null, member: null, onEnd: new Set() };
     machine.running = running;
     machine.hasUnseenDamage = false;

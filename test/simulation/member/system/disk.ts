@@ -6,7 +6,7 @@
  * it interrupts reaches some of its sectors.
  */
 import { cover } from "../coverage.ts";
-import { nowMs, random } from "./scheduler.ts";
+import { nowMs, type Process, random } from "./scheduler.ts";
 
 export type File = {
   /** The path under which it was created. */
@@ -197,3 +197,6 @@ function reserve(file: File, length: number): void {
   file.bytes.copy(larger);
   file.bytes = larger;
 }
+
+/** The disk of each process that has one. */
+export const mountedDisks = new WeakMap<Process, VirtualDisk>();

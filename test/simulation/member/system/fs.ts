@@ -2,7 +2,7 @@
 import { constants } from "node:fs";
 import { basename } from "node:path";
 import { cover } from "../coverage.ts";
-import { type File, systemError, type VirtualDisk } from "./disk.ts";
+import { type File, mountedDisks, systemError, type VirtualDisk } from "./disk.ts";
 import { currentProcess, post, random, spend } from "./scheduler.ts";
 
 export { constants };
@@ -21,7 +21,7 @@ const flagsByLetter: Readonly<Record<string, number>> = {
 };
 
 export function disk(): VirtualDisk {
-  const own = currentProcess().disk;
+  const own = mountedDisks.get(currentProcess()) ?? null;
   if (own === null) throw new Error("a process without a disk uses node:fs");
   return own;
 }

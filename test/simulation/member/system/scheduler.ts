@@ -7,14 +7,12 @@
  */
 import { type Random, randomOf } from "../../../../scripts/lib/random.ts";
 import { createQueue } from "../../queue.ts";
-import type { VirtualDisk } from "./disk.ts";
 
 export type Process = {
   readonly name: string;
   readonly startedMs: number;
   /** The time that passes with each reading of the monotonic clock. It stands for the work in between. */
   readonly stepMs: number;
-  readonly disk: VirtualDisk | null;
   readonly wallClock: { errorMs: number };
   /** It runs no task before this time. */
   busyUntilMs: number;
@@ -36,14 +34,11 @@ let stop: (error?: unknown) => void = () => undefined;
 export const outside = createProcess({
   name: "",
   stepMs: 0,
-  disk: null,
   wallClock: { errorMs: 0 },
 });
 let current = outside;
 
-export function createProcess(
-  given: Pick<Process, "name" | "stepMs" | "disk" | "wallClock">,
-): Process {
+export function createProcess(given: Pick<Process, "name" | "stepMs" | "wallClock">): Process {
   return {
     ...given,
     startedMs: queue.nowMs(),
