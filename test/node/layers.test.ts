@@ -104,8 +104,11 @@ describe("import cycles", () => {
 
 describe("the commands", () => {
   const folder = "scripts/commands";
-  // `table` is not a command: it lists them.
-  const imports = listImports(folder).filter(({ from }) => findModule(folder, from) !== "table");
+  // These are not commands: they find the one that the user named.
+  const dispatchers = ["table", "aliases"];
+  const imports = listImports(folder).filter(
+    ({ from }) => !dispatchers.includes(findModule(folder, from)),
+  );
 
   test("no command imports another", () => {
     const sideways = imports.filter(

@@ -5,7 +5,7 @@ import { wei, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { Program } from "../../operations/adapter/program.ts";
 import type { SigningJobsOptions } from "../../operations/jobs/open.ts";
-import { withCluster } from "../job/cli.ts";
+import { withCluster } from "../shared/clientOptions.ts";
 
 export type AdapterOptions = SigningJobsOptions &
   Program & {

@@ -4,7 +4,7 @@ import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { IdentityFiles } from "../../operations/connect/identity.ts";
 import type { ConnectOptions } from "../../operations/connect/options.ts";
-import { readVerifyOptions, withVerifyOptions } from "../verify/cli.ts";
+import { readVerifyOptions, withVerifyOptions } from "../shared/verifyOptions.ts";
 
 type ParsedOptions = Partial<IdentityFiles> & {
   readonly port: number;

@@ -33,7 +33,7 @@ import { filterSendable, sendSteps } from "../../operations/deploy/sendSteps.ts"
 import { isUnlocked, openSigner, type SignerOptions } from "../../operations/deploy/signer.ts";
 import { splitStepsBySender } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, findSecrets } from "../../operations/release/appCompose.ts";
-import { isImageDeployment, parseDeployOptions } from "./cli.ts";
+import { parseDeployOptions } from "./cli.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 
 const callTimeoutMs = 30_000;
@@ -42,7 +42,6 @@ const addressText =
   "The contract's address, and the compose hash derived from it, become fixed after a run without --dry-run.";
 
 export async function main(args: readonly string[]): Promise<Result> {
-  if (isImageDeployment(args)) return (await import("../deployment/main.ts")).deployImage(args);
   const options = parseDeployOptions(args);
   return await (options.rehearse ? rehearse(options, deployWithLock) : deployWithLock(options));
 }

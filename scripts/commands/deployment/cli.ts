@@ -11,7 +11,11 @@ import {
 } from "../../operations/deployments/specOptions.ts";
 import type { AttestationPolicy } from "../../operations/verify/options.ts";
 import { withClusterOptions } from "../../target/options.ts";
-import { type AttestationOptions, toMilliseconds, withAttestationOptions } from "../verify/cli.ts";
+import {
+  type AttestationOptions,
+  toMilliseconds,
+  withAttestationOptions,
+} from "../shared/verifyOptions.ts";
 
 type Named = { readonly name: string };
 type WithTimeout = Named & { readonly timeout: number };

@@ -12,7 +12,7 @@ import {
   sides,
 } from "../../operations/governance/tasks.ts";
 import type { JobsOptions } from "../../operations/jobs/open.ts";
-import { withCluster } from "../job/cli.ts";
+import { withCluster } from "../shared/clientOptions.ts";
 
 export type GovernanceQuery =
   | { readonly kind: "list" }

@@ -1,4 +1,5 @@
 /** Defines and checks the options of `job`. */
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import {
   calendarExpected,
@@ -11,7 +12,6 @@ import {
   cores,
   folder,
   percent,
-  tokenOption,
   variable,
   wei,
   wholeNumber,
@@ -20,7 +20,7 @@ import { newCommand } from "../../lib/command.ts";
 import type { SigningJobsOptions } from "../../operations/jobs/open.ts";
 import type { JobRequest, JobSpec } from "../../operations/jobs/post.ts";
 import type { ScheduleRequest, Series } from "../../operations/jobs/schedule.ts";
-import { withClusterOptions } from "../../target/options.ts";
+import { withCluster } from "../shared/clientOptions.ts";
 
 export type Task =
   | { readonly kind: "post"; readonly wanted: JobRequest }
@@ -114,13 +114,6 @@ export function withMarket(command: Command): Command {
     "--key <file>",
     "the payer's private key; created if missing",
     "creator.key",
-  );
-}
-
-/** The options for a cluster. @see Place */
-export function withCluster(command: Command): Command {
-  return withClusterOptions(command).addOption(
-    tokenOption("as `login` prints it, for a cluster with permissions on"),
   );
 }
 

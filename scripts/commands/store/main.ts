@@ -13,7 +13,7 @@ import { createSelection, type Selection } from "../../operations/store/selectio
 import { judge } from "../../operations/verify/verifyTarget.ts";
 import { findMembers } from "../../target/find.ts";
 import { type LocalOptions, namedMembers } from "../../target/options.ts";
-import { parseVerifyOptions } from "../verify/cli.ts";
+import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 
 /** etcd's API cannot write guarded keys, so a saved file is no backup of them. */
@@ -185,7 +185,7 @@ async function findVerified(
   urls: readonly string[],
   local: LocalOptions,
 ): Promise<readonly Member[]> {
-  const { verdict } = await judge({ ...parseVerifyOptions(["--root", "dev"]), ...local });
+  const { verdict } = await judge({ ...localVerifyOptions(), ...local });
   return urls.flatMap((url) => {
     const member = verdict.members.find(({ endpoint, pin }) => endpoint === url && pin !== null);
     return member === undefined ? [] : [{ url, pin: member.pin }];

@@ -2,7 +2,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { isImageDeployment, parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
+import { isImageDeployment } from "../../../../scripts/commands/aliases.ts";
+import { parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
 import { parseImageOptions } from "../../../../scripts/commands/deployment/cli.ts";
 import {
   addSpecOptions,

@@ -1,12 +1,12 @@
 /** `run IMAGE`: runs a container on a cluster's members. `deploy IMAGE` is its former name. */
 import type { Command } from "commander";
-import type { Result } from "../lib/command.ts";
-import { imageCommand } from "./deployment/cli.ts";
+import type { Result } from "../../lib/command.ts";
+import { imageCommand } from "./cli.ts";
 
 export function command(): Command {
   return imageCommand();
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
-  return (await import("./deployment/main.ts")).deployImage(args);
+  return (await import("./main.ts")).deployImage(args);
 }

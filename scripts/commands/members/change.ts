@@ -1,16 +1,16 @@
 /** The common parts of `join` and `leave`: options, progress, result. */
 
 import { type Command, Option } from "commander";
-import { dataDirOption, wholeNumber } from "../lib/arguments.ts";
-import { type CommandHelp, exitCodes, newCommand, type Result } from "../lib/command.ts";
-import { elapsed } from "../lib/elapsed.ts";
-import { ChangeError } from "../lib/failure.ts";
-import { printLine } from "../lib/terminal.ts";
-import { requestChange } from "../local/control/client.ts";
-import { type ChangeRequest, timeoutSecondsMax } from "../local/control/messages.ts";
-import { nodeName, nodeUrl } from "../target/addresses.ts";
-import { findLocalCluster } from "../target/find.ts";
-import { requireRunningRecord } from "../target/runningCluster.ts";
+import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
+import { type CommandHelp, exitCodes, newCommand, type Result } from "../../lib/command.ts";
+import { elapsed } from "../../lib/elapsed.ts";
+import { ChangeError } from "../../lib/failure.ts";
+import { printLine } from "../../lib/terminal.ts";
+import { requestChange } from "../../local/control/client.ts";
+import { type ChangeRequest, timeoutSecondsMax } from "../../local/control/messages.ts";
+import { nodeName, nodeUrl } from "../../target/addresses.ts";
+import { findLocalCluster } from "../../target/find.ts";
+import { requireRunningRecord } from "../../target/runningCluster.ts";
 
 type ParsedOptions = {
   readonly dataDir: string;

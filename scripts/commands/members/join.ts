@@ -1,6 +1,6 @@
 /** `join`: adds a node to the cluster that runs on a data directory. */
 import type { Command } from "commander";
-import type { Result } from "../lib/command.ts";
+import type { Result } from "../../lib/command.ts";
 import { changeCommand, runChange } from "./change.ts";
 
 export function command(): Command {

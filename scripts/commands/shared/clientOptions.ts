@@ -1,0 +1,11 @@
+/** The options of commands that call a cluster's services as a client. */
+import type { Command } from "commander";
+import { tokenOption } from "../../lib/arguments.ts";
+import { withClusterOptions } from "../../target/options.ts";
+
+/** The options for a cluster. @see Place */
+export function withCluster(command: Command): Command {
+  return withClusterOptions(command).addOption(
+    tokenOption("as `login` prints it, for a cluster with permissions on"),
+  );
+}

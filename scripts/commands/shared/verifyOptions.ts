@@ -1,0 +1,132 @@
+/** The options of commands that verify a cluster: which one, and which quotes to accept. */
+import { Command, InvalidArgumentError } from "commander";
+import { type TcbStatus, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
+import { httpUrl, isHttpUrl } from "../../lib/arguments.ts";
+import type { AttestationPolicy, VerifyOptions } from "../../operations/verify/options.ts";
+import {
+  type MemberOptions,
+  rpcOption,
+  withClusterOptions,
+  withUrlArgument,
+} from "../../target/options.ts";
+
+export type ParsedOptions = Omit<VerifyOptions, "target" | "maxAgeMs" | "timeoutMs"> &
+  TimesInSeconds &
+  MemberOptions;
+
+const defaults = { maxAgeSeconds: 600, timeoutSeconds: 10 };
+
+/** Reads the options that `withVerifyOptions` added to a command, after parsing. */
+export function readVerifyOptions(verify: Command): VerifyOptions {
+  const argument = parseTarget(verify, verify.args[0]);
+  // The argument is the alias of --url or of --contract, so it excludes --url and --cluster either way.
+  const { url: target, ...rest } = withUrlArgument(
+    toMilliseconds(verify.opts<ParsedOptions>()),
+    argument,
+  );
+  if (target?.startsWith("0x") === true && rest.contract !== undefined) {
+    verify.error("error: --contract pins the contract of a node's URL: expected a URL before it");
+  }
+  const named = target === undefined ? {} : { target };
+  return { ...rest, ...named };
+}
+
+export type AttestationOptions = Omit<AttestationPolicy, "maxAgeMs" | "timeoutMs"> & TimesInSeconds;
+
+type TimesInSeconds = { readonly maxAge: number; readonly timeout: number };
+
+/** Converts seconds to milliseconds. */
+export function toMilliseconds<Of extends TimesInSeconds>({ maxAge, timeout, ...rest }: Of) {
+  return { ...rest, maxAgeMs: maxAge * 1_000, timeoutMs: timeout * 1_000 };
+}
+
+/** The options that select a cluster and its attestation policy. */
+export function withVerifyOptions(command: Command): Command {
+  const rpc = rpcOption("an RPC endpoint of the chain; if repeated, all must agree")
+    .argParser(collectHttpUrls)
+    .default([], "the local cluster's");
+  command.argument(
+    "[target]",
+    "the same as --url or --contract. A node's URL passes only with a contract",
+  );
+  return withAttestationOptions(withClusterOptions(command, { rpc }));
+}
+
+/** The options that define which quotes are accepted. @see AttestationPolicy */
+export function withAttestationOptions(command: Command): Command {
+  return command
+    .option(
+      "--root <file>",
+      "the root certificate to trust, PEM or DER; dev: the local cluster's simulator (default: Intel's)",
+    )
+    .option(
+      "--pccs <url>",
+      "the PCCS to fetch collateral from (default: the newest that members serve)",
+      httpUrl,
+    )
+    .option("--tcb-policy <statuses>", "TCB statuses to accept", parseTcbPolicy, [
+      "UpToDate",
+      "SWHardeningNeeded",
+    ])
+    .option("--measurements <file>", "OS images to accept, as OS_MEASUREMENTS lists them")
+    .option(
+      "--compose-hash <hex>",
+      "accept only this allowed compose hash; repeatable",
+      collectComposeHashes,
+      [],
+    )
+    .option(
+      "--max-age <seconds>",
+      "the maximum age of a quote, measured by its block",
+      parseSeconds,
+      defaults.maxAgeSeconds,
+    )
+    .option(
+      "--timeout <seconds>",
+      "how long to wait for each response, and for members to agree",
+      parseSeconds,
+      defaults.timeoutSeconds,
+    );
+}
+
+function parseTarget(command: Command, text: string | undefined): string | undefined {
+  if (text === undefined) return undefined;
+  if (/^0x[0-9a-fA-F]{40}$/.test(text)) return text.toLowerCase();
+  if (isHttpUrl(text)) return text;
+  return command.error(
+    `error: expected a node's http URL or a contract's address (0x and 40 hex digits), got ${text}`,
+  );
+}
+
+function collectHttpUrls(text: string, before: readonly string[]): readonly string[] {
+  const url = httpUrl(text);
+  // An endpoint that is named twice would agree with itself.
+  if (before.includes(url)) throw new InvalidArgumentError("Expected different URLs.");
+  return [...before, url];
+}
+
+function collectComposeHashes(text: string, before: readonly string[]): readonly string[] {
+  const digits = text.replace(/^0x/, "").toLowerCase();
+  if (/^[0-9a-f]{64}$/.test(digits)) return [...before, digits];
+  throw new InvalidArgumentError("Expected 64 hex digits.");
+}
+
+function parseTcbPolicy(text: string): readonly TcbStatus[] {
+  return text.split(",").map((name) => {
+    const status = tcbStatuses.find((known) => known === name.trim());
+    if (status !== undefined) return status;
+    throw new InvalidArgumentError(`Expected some of ${tcbStatuses.join(", ")}, with commas.`);
+  });
+}
+
+function parseSeconds(text: string): number {
+  const value = /^[0-9]{1,6}$/.test(text) ? Number(text) : 0;
+  if (value > 0) return value;
+  throw new InvalidArgumentError("Expected a whole number of seconds from 1 to 999999.");
+}
+
+/** The options with which the local cluster passes: the defaults, and the simulator's root certificate. */
+export function localVerifyOptions(): VerifyOptions {
+  const command = withVerifyOptions(new Command()).parse(["--root", "dev"], { from: "user" });
+  return { ...readVerifyOptions(command), quorum: false, verbose: false };
+}
