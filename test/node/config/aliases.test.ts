@@ -62,7 +62,7 @@ test.each([
     "VeriFrame",
     "STARKNET_RPC_URL CONTRACT_ABI_PATH NETWORK ENABLE_EVENT_INDEXING START_BLOCK INDEXER_POLL_INTERVAL LOG_LEVEL LOG_DIR",
   ],
-])("no variable of %s is passed over in silence", (_, names) => {
+])("no variable of %s is silently ignored", (_, names) => {
   expect([...variableNames, ...foreignNames]).toEqual(expect.arrayContaining(names.split(" ")));
 });
 

@@ -38,7 +38,7 @@ function repeatedBy({ lines }: TestPeer): number | undefined {
   return (line?.fields as { readonly heartbeats: number } | undefined)?.heartbeats;
 }
 
-test("heartbeats are repeated from when the main thread is late until it comes round", async () => {
+test("heartbeats are repeated while the main thread is late", async () => {
   const [leader, follower] = [await startPeer(alice, { limits }), await startPeer(bob)];
   await introduce(leader, follower);
   leader.peers.send(follower.boot, appendOf(3));
@@ -79,7 +79,7 @@ test("heartbeats are repeated only for as long as the budget lasts", async () =>
   expect(repeatedBy(leader)).toBeLessThanOrEqual(budgeted.repeatMsPerMinute / limits.repeatMs);
 });
 
-test("who no longer leads leaves no heartbeat behind", async () => {
+test("a former leader repeats no heartbeats", async () => {
   const [former, follower] = [await startPeer(alice, { limits }), await startPeer(bob)];
   await introduce(former, follower);
   former.peers.send(follower.boot, appendOf(0));

@@ -85,7 +85,7 @@ const count: Query<object> = ({ data }, at, _lookup, seen) => ({
 });
 const readIndex: PeerResponse = { kind: "read-index", index: 0, term: term(1) };
 
-test("a follower asks its leader once for all linearizable reads of a turn", async () => {
+test("a follower sends one read-index request for all linearizable reads of a turn", async () => {
   const asked: string[] = [];
   const service = serviceAt(async (to, { kind }) => {
     asked.push(`${kind} of ${to.member}`);
@@ -120,7 +120,7 @@ test.each([
   { code: "leader.unknown" },
   { code: "node.unavailable", reason: "the node is stopping" },
 ] as const)(
-  "a follower sends reads and writes again that the leader declined with $code",
+  "a follower retries reads and writes that the leader declined with $code",
   async (fault) => {
     const declined = new Set<string>();
     const service = serviceAt(async (_to, { kind }) => {
@@ -167,7 +167,7 @@ test("a write that must not be forwarded does not wait for a leader", async () =
   await expect(service.command(request, false)).rejects.toMatchObject({ fault });
 });
 
-test("a follower keeps a write instead of forwarding it to a leader that has fallen silent", async () => {
+test("a follower holds a write instead of forwarding it to a silent leader", async () => {
   const asked: string[] = [];
   const ask: Peers["request"] = async (_to, { kind }) => {
     asked.push(kind);
@@ -179,12 +179,12 @@ test("a follower keeps a write instead of forwarding it to a leader that has fal
   expect(asked).toEqual([]);
 });
 
-test("a local read asks nobody", async () => {
+test("a local read sends no request to other members", async () => {
   const service = serviceAt(() => Promise.reject(new Error("asked")));
   expect(await service.query("local", count)).toMatchObject({ value: null, consistency: "local" });
 });
 
-test("what a caller may not read is denied as what they may not write is", async () => {
+test("a forbidden read is denied with the same fault as a forbidden write", async () => {
   const service = serviceAt(() => Promise.reject(new Error("asked")));
   const denied = service.query("local", () => {
     throw new EtcdError("permissionDenied");
@@ -193,7 +193,7 @@ test("what a caller may not read is denied as what they may not write is", async
   await expect(denied).rejects.toMatchObject({ fault });
 });
 
-test("a restarted node reads nothing out before it knows again what it said, but what its disk holds", async () => {
+test("a restarted node serves only uncommitted reads until it has caught up", async () => {
   const raise = raising();
   const entries = chain([
     [1, raise(5)],
@@ -212,7 +212,7 @@ test("a restarted node reads nothing out before it knows again what it said, but
   expect(await service.query("uncommitted", count)).toEqual(held);
 });
 
-test("leadership is handed on at a client's word once in ten minutes: each time costs money", async () => {
+test("a client can request a leadership handover only once in ten minutes, because each costs gas", async () => {
   const asked: unknown[] = [];
   const never = () => Promise.reject(new Error("not asked for here"));
   const stepDown = async (_msMax: number, successor?: unknown) => void asked.push(successor);
@@ -228,7 +228,7 @@ test("leadership is handed on at a client's word once in ten minutes: each time 
   expect(asked).toEqual([c.member]);
 });
 
-test("a member that has rejoined answers nothing from its own state until it has applied its log", async () => {
+test("a member that has rejoined serves no local reads until it has applied its log", async () => {
   const replicated = { ...createReplicated(storeOptions), isWhole: () => false };
   const applying = { replicated, isCaughtUp: () => false };
   const service = serviceAt(() => expect.unreachable(), undefined, undefined, undefined, applying);

@@ -32,14 +32,14 @@ function followerIn(number: number, leader: typeof a, changes: Partial<Following
   return { ...replica, following: { ...following, ...changes } };
 }
 
-test("a follower knows its leader through a mandate that only changes the members", () => {
+test("a follower keeps its leader across a mandate that only changes the members", () => {
   expect(servingLeaderId(followerIn(1, a, {}))).toBe(a.member);
   expect(servingLeaderId(followerIn(2, a, {}))).toBe(a.member);
   const starting = { term: term(2), mandate: mandate(2), active: false, wasActiveBefore: true };
   expect(servingLeaderId(followerIn(2, a, starting))).toBe(a.member);
 });
 
-test("a leader that the contract replaced, or that never was active, is none", () => {
+test("a leader that the contract replaced, or that was never active, is not serving", () => {
   expect(servingLeaderId(followerIn(2, c, {}))).toBeNull();
   expect(servingLeaderId(followerIn(1, a, { active: false }))).toBeNull();
 });
@@ -50,7 +50,7 @@ test.each([
   ["starting", true, true],
   ["gathering", true, true],
 ] as const)(
-  "named leader, %s, active before: %s, leads: %s",
+  "a named leader in stage %s, previously active: %s, leads: %s",
   (stage, wasActiveBefore, isLeading) => {
     const replica = registered(a, viewOf(roster, 1, a), [b, c]);
     const leadership = replica.leadership;
@@ -60,7 +60,7 @@ test.each([
   },
 );
 
-test("a leader that goes on leads no more once no quorum has joined it in time", () => {
+test("a leader between two terms stops leading if no quorum joins it in time", () => {
   const replica = registered(a, viewOf(roster, 1, a), [b, c]);
   const held = replica.leadership ?? expect.unreachable();
   const leadership = { ...held, wasActiveBefore: true };
@@ -69,7 +69,7 @@ test("a leader that goes on leads no more once no quorum has joined it in time",
   expect(leads({ ...replica, leadership, awakeMs: lastMs + 1 })).toBe(false);
 });
 
-test("the boot that serves is told with its term, and whether it is this one", () => {
+test("the serving leader is reported with its term, and whether it is this boot", () => {
   expect(findServingLeader(followerIn(1, a, {}))).toEqual({
     ...a,
     term: term(1),
@@ -88,7 +88,7 @@ test("the boot that serves is told with its term, and whether it is this one", (
   });
 });
 
-test("all is calm while a leader serves under the mandate that the contract shows, and is heard", () => {
+test("a replica is stable while it hears a leader that serves under the contract's mandate", () => {
   const calm = followerIn(1, a, {});
   expect(isStable(calm)).toBe(true);
   const suspicion = { ...calm.suspicion, sinceMs: 0 };
@@ -100,7 +100,7 @@ test("all is calm while a leader serves under the mandate that the contract show
   expect(isStable({ ...calm, view: { ...view, confirmed: false } })).toBe(false);
 });
 
-test("a leader without its quorum is not calm: another one may be named", () => {
+test("a leader without a quorum is not stable, because another leader may be named", () => {
   const replica = registered(a, viewOf(roster, 1, a), [b, c]);
   const held = replica.leadership ?? expect.unreachable();
   const leading = { ...replica, leadership: { ...held, stage: "active" } as Leadership };
@@ -109,7 +109,7 @@ test("a leader without its quorum is not calm: another one may be named", () => 
   expect(isStable({ ...leading, awakeMs: lateMs })).toBe(false);
 });
 
-test("a former leader does not take the member that it followed before its own term for the leader", () => {
+test("a former leader does not mistake its predecessor for the current leader", () => {
   const promised = { term: term(2), leaderBootKey: b.bootKey };
   expect(servingLeaderId({ ...followerIn(3, a, {}), promised })).toBeNull();
 });

@@ -17,7 +17,7 @@ function open() {
   return { clock, forwarded, answer, call };
 }
 
-test("a call that was passed on is answered as its leader answers", async () => {
+test("a forwarded call settles like the leader's response", async () => {
   const answered = open();
   answered.answer.resolve("done");
   expect(await answered.call).toBe("done");
@@ -29,7 +29,7 @@ test("a call that was passed on is answered as its leader answers", async () => 
 test.each([
   ["another boot", byB],
   ["this boot itself", { ...byB, isSelf: true }],
-])("once %s leads, a call that waits for the one before ends", async (_, serving) => {
+])("a call that waits for the previous leader fails once %s leads", async (_, serving) => {
   const { clock, forwarded, call } = open();
   clock.nowMs = 500;
   forwarded.sweep(serving);

@@ -91,7 +91,7 @@ test("a process that registers is the boot that the contract lists", async () =>
   expect(await enrolWith([token], mined).outcome).toBe("this-boot");
 });
 
-test("a registration that was mined although its answer was lost counts", async () => {
+test("a registration counts if it was mined but its response was lost", async () => {
   expect(await enrolWith([token, registered(own)], lost).outcome).toBe("this-boot");
 });
 
@@ -101,11 +101,11 @@ test("a restart is announced, and is not the boot that registered", async () => 
   expect({ sent, announced }).toEqual({ sent: [], announced: [own] });
 });
 
-test("a boot that a cold start listed did not register: it has forgotten what it said", async () => {
+test("a boot listed by a cold start counts as a restart, not as a registration", async () => {
   expect(await enrolWith([registered(own)], mined).outcome).toBe("earlier-boot");
 });
 
-test("without a token the node says which wallet needs one, and goes on once it has it", async () => {
+test("a node without a token reports which wallet needs one, and continues once it has it", async () => {
   const wallet = memberId(`0x${"a1".repeat(20)}`);
   const { outcome, waiting } = enrolWith([{ kind: "no-token", wallet }, token], mined);
   expect(await outcome).toBe("this-boot");
@@ -115,33 +115,33 @@ test("without a token the node says which wallet needs one, and goes on once it 
   ]);
 });
 
-test("a restart that still waits to become a member registers its new boot in its place", async () => {
+test("a restarted pending node registers its new boot in place of the old one", async () => {
   const { outcome, sent, announced } = enrolWith([waits(former)], mined);
   expect(await outcome).toBe("this-boot");
   expect({ sent, announced }).toEqual({ sent: [reregistered], announced: [] });
 });
 
-test("a new boot that was registered although its answer was lost counts", async () => {
+test("a re-registration counts if it was mined but its response was lost", async () => {
   const { outcome, sent } = enrolWith([waits(former), waits(own)], lost);
   expect(await outcome).toBe("this-boot");
   expect(sent).toEqual([reregistered]);
 });
 
-test("a new boot that was admitted before its lost answer was looked for counts, too", async () => {
+test("a re-registration with a lost response counts even if the boot was admitted meanwhile", async () => {
   expect(await enrolWith([waits(former), registered(own)], lost).outcome).toBe("this-boot");
 });
 
-test("a restart that is admitted as it tries is a restart of the boot that was admitted", async () => {
+test("a node whose earlier boot is admitted during re-registration counts as a restart", async () => {
   const { outcome, sent, announced } = enrolWith([waits(former), registered(former)], refused);
   expect(await outcome).toBe("earlier-boot");
   expect({ sent, announced }).toEqual({ sent: [reregistered], announced: [own] });
 });
 
-test("a refused registration does not vouch for a boot that a cold start lists", async () => {
+test("a refused registration does not count, even if a cold start lists the boot", async () => {
   expect(await enrolWith([waits(former), registered(own)], refused).outcome).toBe("earlier-boot");
 });
 
-test("a refusal takes nothing back from an earlier try whose answer was lost", async () => {
+test("a refusal does not cancel an earlier attempt whose response was lost", async () => {
   const answers = [lost, refused];
   const { outcome } = enrolWith([waits(former), waits(former), registered(own)], () =>
     (answers.shift() ?? mined)(),
@@ -149,7 +149,7 @@ test("a refusal takes nothing back from an earlier try whose answer was lost", a
   expect(await outcome).toBe("this-boot");
 });
 
-test("who was dropped while it tried registers anew with the token that it still has", async () => {
+test("a node that was dropped during re-registration registers again with its token", async () => {
   const answers = [refused, mined];
   const { outcome, sent } = enrolWith([waits(former), token], () => (answers.shift() ?? lost)());
   expect(await outcome).toBe("this-boot");
@@ -158,7 +158,7 @@ test("who was dropped while it tried registers anew with the token that it still
 
 const moved = { endpoint: "http://127.0.0.1:9001", peerEndpoint: "127.0.0.1:9101" };
 
-test("addresses other than the contract lists are published, the members' first", async () => {
+test("changed addresses are updated in the contract, the peer endpoint first", async () => {
   const { outcome, sent } = enrolWith([registered(former)], mined, moved);
   expect(await outcome).toBe("earlier-boot");
   expect(sent).toEqual([`peer endpoint ${moved.peerEndpoint}`, `endpoint ${moved.endpoint}`]);
@@ -167,14 +167,14 @@ test("addresses other than the contract lists are published, the members' first"
   expect(one.sent).toEqual([`endpoint ${moved.endpoint}`]);
 });
 
-test("who still waits to become a member can be reached before its new boot is registered", async () => {
+test("a pending node updates its addresses before it registers its new boot", async () => {
   const { outcome, sent } = enrolWith([waits(former)], mined, moved);
   expect(await outcome).toBe("this-boot");
   expect(sent.at(-1)).toBe(reregistered);
   expect(sent).toHaveLength(3);
 });
 
-test("an address that cannot be published is waited for, with both addresses and the reason", async () => {
+test("a failed address update is retried, and reported with both addresses and the reason", async () => {
   const answers = [() => Promise.reject(new Error("no funds")), mined];
   const { outcome, sent, waiting } = enrolWith(
     [registered(former)],
@@ -189,7 +189,7 @@ test("an address that cannot be published is waited for, with both addresses and
   expect(waiting).toEqual([told, failed, told, null]);
 });
 
-test("a member that was given another TOKEN_ID than it registered with says that it changes nothing", async () => {
+test("a member warns if TOKEN_ID differs from the token that it registered with", async () => {
   for (const [tokenId, warnings] of [
     [1n, 0],
     [2n, 1],

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { createThrottle } from "../../../../node/src/runtime/lib/throttle.ts";
 
-test("work that holds everything up leaves nine times as long for the rest", async () => {
+test("a blocking task is followed by a pause of nine times its duration", async () => {
   vi.useFakeTimers({ toFake: ["performance"] });
   const rests: number[] = [];
   const spare = createThrottle(async (ms) => void rests.push(ms));
@@ -13,7 +13,7 @@ test("work that holds everything up leaves nine times as long for the rest", asy
   expect(rests).toEqual([18, 0]);
 });
 
-test("a failure is its caller's alone, and a crowd is refused", async () => {
+test("a failure affects only its caller, and calls beyond the queue limit are refused", async () => {
   const spare = createThrottle();
   const failing = spare(() => {
     throw new Error("no");
