@@ -61,7 +61,7 @@ export type Unsigned<Call> = Call extends { readonly body: infer Body }
 
 type RemainingBody<Body> = object extends Body ? Body | undefined : Body;
 
-/** @param Least the value that is sent when the argument is left out */
+/** @param Default the value that is sent when the argument is left out */
 type Part<Name extends string, Given, Default = undefined> = [Given] extends [undefined]
   ? unknown
   : [keyof Given, Default] extends [never, object]

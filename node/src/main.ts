@@ -17,10 +17,12 @@ async function main(): Promise<void> {
   const { readConfig } = await import("./config/config.ts");
   const { createLogger } = await import("./telemetry/logger.ts");
   const { createMetrics } = await import("./telemetry/metrics.ts");
-  const { collectAtFirstRest, loadOfProcess } = await import("./telemetry/firstCollection.ts");
+  const { collectWhenFirstIdle, measureProcessLoad } = await import(
+    "./telemetry/firstCollection.ts"
+  );
   const { collectYoungBuffers } = await import("./telemetry/youngCollections.ts");
   const { describe } = await import("./errors.ts");
-  const { serviceAtWork } = await import("./runtime/hosting/serviceHost.ts");
+  const { getCurrentService } = await import("./runtime/hosting/serviceHost.ts");
   const { readFiles } = await import("./files.ts");
   const { exitBadConfiguration, startNode } = await import("./startNode.ts");
   const { loadServices } = await import("./startup/services.ts");
@@ -46,7 +48,7 @@ async function main(): Promise<void> {
     process.exit(exitCode);
   };
   process.on("uncaughtException", (error) => {
-    const service = serviceAtWork();
+    const service = getCurrentService();
     const why = describe(error);
     // An exception in the node's own code ends the process, as it would without this handler.
     if (service === undefined) exit(1, why);
@@ -56,7 +58,7 @@ async function main(): Promise<void> {
   const { files } = found;
   const services = await loadServices(config.services, config, config.servicesOff);
   const node = await startNode({ config, files, services, version, log, metrics, onHalt: exit });
-  collectAtFirstRest(() => loadOfProcess(metrics.loopDelayMs()));
+  collectWhenFirstIdle(() => measureProcessLoad(metrics.loopDelayMs()));
   collectYoungBuffers();
   let stopping = false;
   stop = (signal) => {
@@ -83,8 +85,8 @@ async function printError(text: string): Promise<void> {
 }
 
 main().catch(async (error: unknown) => {
-  const { endingOf } = await import("./startNode.ts");
-  const { exitCode, why } = endingOf(error);
+  const { describeStartFailure } = await import("./startNode.ts");
+  const { exitCode, why } = describeStartFailure(error);
   await printError(why);
   process.exit(exitCode);
 });

@@ -92,7 +92,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   const { http } = clients;
   registerNodeGauges(metrics, nodeState, http.calls);
   const joining = join(context, clients).catch((error: unknown) => {
-    const { exitCode, why } = endingOf(error);
+    const { exitCode, why } = describeStartFailure(error);
     if (!signal.aborted) options.onHalt(exitCode, why);
   });
   return { stop: () => stop(context, http, stopController, joining) };
@@ -158,7 +158,10 @@ export const exitBadConfiguration = 2;
 /**
  * The exit code and the reason for an error during start-up. It distinguishes a wrong configuration from other faults.
  */
-export function endingOf(error: unknown): { readonly exitCode: number; readonly why: string } {
+export function describeStartFailure(error: unknown): {
+  readonly exitCode: number;
+  readonly why: string;
+} {
   return error instanceof ClusterError
     ? { exitCode: exitBadConfiguration, why: error.message }
     : { exitCode: 1, why: describe(error) };

@@ -27,5 +27,5 @@ export async function readMemberNames(
     onName: names.add,
     signal: AbortSignal.timeout(searchMsMax),
   }).catch(() => undefined);
-  return new Map(records.map(({ id }) => [id, names.ofWallet(id)]));
+  return new Map(records.map(({ id }) => [id, names.forWallet(id)]));
 }

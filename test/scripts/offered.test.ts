@@ -23,7 +23,7 @@ test("released npm scripts and node variables still exist", () => {
 
 test("released metrics still exist", () => {
   const metrics = createMetrics();
-  const room = { underWay: () => 0, allowed: () => 0 };
+  const room = { inFlight: () => 0, allowed: () => 0 };
   const calls = { writes: room, reads: room, watching: () => ({ calls: 0, watches: 0 }) };
   const nodeState = { member: null, chain: null } as Parameters<typeof registerNodeGauges>[1];
   // Only their names are asked for.

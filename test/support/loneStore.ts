@@ -51,7 +51,7 @@ export function loneStore(
   const listeners = new Set<() => void>();
   let index = 0;
   return {
-    async carryOut(request) {
+    async executeRequest(request) {
       index += 1;
       const place = { index, term: term(1), timeMs: 1_000 };
       const asked = encodeRequest({ idempotencyKey: null, ...request });

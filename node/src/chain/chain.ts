@@ -126,7 +126,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     return await readWithQuorum(endpoints, rpcQuorum, {
       query: async (endpoint) => {
         const reader = readerOf(endpoint);
-        return readStanding(wallet.address, reader, (await reader.snapshot()).shown);
+        return readStanding(wallet.address, reader, (await reader.snapshot()).state);
       },
       toKey: (found) => Object.values(found).map(String).join(" "),
     });

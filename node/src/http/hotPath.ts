@@ -90,7 +90,7 @@ async function execute(
     params: none,
     search: "",
     idempotencyKey: typeof key === "string" ? key : null,
-    shown: getRequestCredentials(headers, socket),
+    credentials: getRequestCredentials(headers, socket),
     body: bytes.length === 0 ? "" : decodeBody(bytes, headers["content-encoding"]),
   });
 }

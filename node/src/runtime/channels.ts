@@ -54,7 +54,7 @@ export function createPeerEvents(
   calls: Calls,
   options: MemberOptions & Pick<Member, "clock" | "peers" | "files" | "replicated" | "execute">,
 ): PeerEvents {
-  const { log, hurryView, refreshView, recoverVoter, count, execute } = options;
+  const { log, pollViewFaster, refreshView, recoverVoter, count, execute } = options;
   const budget = createCommandBudget();
   const deliver = (from: Boot, message: Message) =>
     runner.input({ kind: "received", from, message });
@@ -82,17 +82,17 @@ export function createPeerEvents(
     // A member that connects may have a new address, and one that
     // disconnects may have been removed.
     connected(to) {
-      hurryView();
+      pollViewFaster();
       runner.input({ kind: "connected", boot: to });
       void confirmTime({ ...options, runner });
     },
     disconnected(to) {
-      hurryView();
+      pollViewFaster();
       runner.input({ kind: "disconnected", boot: to });
     },
     answers: (boot, answers) => runner.input({ kind: "answers", boot, answers }),
     attesting: trackAttesting(runner.input),
-    unlisted: hurryView,
+    unlisted: pollViewFaster,
     message(from, message) {
       if (message.kind !== "no-confidence" && message.kind !== "removal") deliver(from, message);
       else checkVote(from, message).catch((error) => log.warn({ error: describe(error) }, "vote"));
@@ -113,7 +113,7 @@ export function createPeerEvents(
           handleFileRequest(request.payload, { files: options.files, data }),
         );
       }
-      return toServiceResponse(options.answerMember(request.service, request.payload));
+      return toServiceResponse(options.handleMemberRequest(request.service, request.payload));
     },
   };
 }

@@ -46,7 +46,7 @@ export type MemberOptions = {
   readonly recoverCheckpointSigner: RecoverCheckpointSigner;
   readonly refreshView: () => void;
   /** Reads the contract frequently for a while. */
-  readonly hurryView: () => void;
+  readonly pollViewFaster: () => void;
   readonly sha256: Sha256;
   readonly makeSalt: MakeSalt;
   readonly rootPassword: string | null;
@@ -54,12 +54,12 @@ export type MemberOptions = {
   /** Alternative names for the services' calls. */
   readonly aliases: readonly Alias[];
   readonly formerRecordOf?: ReplicatedOptions["formerRecordOf"];
-  /** Answers a service's message from another member. */
-  readonly answerMember: MemberServices["answer"];
+  /** Handles a service's request from another member. */
+  readonly handleMemberRequest: MemberServices["answer"];
   /** This node's own URL. */
   readonly url: string;
   /** 32 bytes as hex, the same on every member. */
-  readonly secretOf: (path: string) => Promise<string>;
+  readonly deriveSecret: (path: string) => Promise<string>;
   readonly shareWallet: OpenSharedWallet;
   /** Maximum memory for the store. */
   readonly quotaBytes: number;

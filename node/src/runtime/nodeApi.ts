@@ -195,7 +195,7 @@ export type StoreAccess = {
    *
    * @param signal if it aborts before the request is in the log or on its way to the leader, the request is dropped
    */
-  carryOut(
+  executeRequest(
     request: Omit<Request, "idempotencyKey">,
     signal: Pick<AbortSignal, "aborted">,
   ): Promise<CommandResult>;
@@ -312,9 +312,9 @@ export type NodeApi = {
 };
 
 /** The number of calls of one kind in progress on this node, and the maximum. */
-export type Room = { readonly underWay: number; readonly allowed: number };
+export type CallCapacity = { readonly underWay: number; readonly allowed: number };
 
-export type CallsUnderWay = { readonly writes: Room; readonly reads: Room };
+export type CallsInFlight = { readonly writes: CallCapacity; readonly reads: CallCapacity };
 
 export type LiveReport = {
   /** When the report was made: milliseconds since the Unix epoch, by this node's clock. */
@@ -338,7 +338,7 @@ export type LiveReport = {
   /** Delay of the event loop, 99th percentile of the last 15 to 30 s; null if not measured yet. */
   readonly loopDelayMs: number | null;
   /** Clients' calls; null if there is no limit and nobody counts them. */
-  readonly calls: CallsUnderWay | null;
+  readonly calls: CallsInFlight | null;
 };
 
 /** The contract's view, with members given by their slots. */

@@ -30,7 +30,7 @@ export type PerformerOptions = {
   readonly refreshView: () => void;
   readonly snapshotEvery: number;
   readonly log: Log;
-  readonly names: Pick<MemberNames, "ofWallet">;
+  readonly names: Pick<MemberNames, "forWallet">;
   readonly elections: Pick<ElectionLog, "write">;
   readonly onDefect: (error: unknown) => void;
   readonly onHalt: (exitCode: number, reasonText: string) => void;
@@ -95,7 +95,7 @@ export function createPerformer(
         halter.onHalt(effect);
         break;
       default:
-        if (replica.view !== null) contractRequester.carryOut(effect, replica.view);
+        if (replica.view !== null) contractRequester.submit(effect, replica.view);
     }
   };
 }

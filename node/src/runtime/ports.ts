@@ -306,7 +306,7 @@ export type Peers = {
    *
    * @param leads while this is false, the last heartbeats are repeated
    */
-  cameRound(leads: boolean): void;
+  markAlive(leads: boolean): void;
   /** @throws PeerError: `peer.unreachable` is definite (it was never sent), the others are not */
   request(to: Boot, request: PeerRequest, timeoutMs: number): Promise<PeerResponse>;
   /** @param member one that is, or was, in the roster */

@@ -9,7 +9,7 @@ export function createMemberDirectory(nodeState: NodeState): MemberDirectory {
     findName(wallet) {
       const tokenId = names.findToken(wallet);
       if (tokenId === undefined || nodeState.nameLookup?.isExpected(tokenId)) return undefined;
-      return names.ofToken(tokenId);
+      return names.forToken(tokenId);
     },
     findSlot: (wallet) =>
       nodeState.member?.chainView()?.view.members.find(({ id }) => id === wallet)?.slot,

@@ -61,7 +61,8 @@ export function withCallLogging(service: NodeApi, log: Log): NodeApi {
       logFailure({ consistency }, "a read failed", service.query(consistency, query)),
     store: {
       ...store,
-      carryOut: (request, ...rest) => command(request.service, store.carryOut(request, ...rest)),
+      executeRequest: (request, ...rest) =>
+        command(request.service, store.executeRequest(request, ...rest)),
       read: (consistency, ...rest) =>
         logFailure({ consistency }, "a read failed", store.read(consistency, ...rest)),
     },

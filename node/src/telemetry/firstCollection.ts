@@ -24,7 +24,7 @@ const idleCpuShareMax = 0.06;
 const heapBytesMax = 96 * 2 ** 20;
 const loopDelayMsMax = 100;
 
-export function collectAtFirstRest(load: () => Load, collect = collectAll): void {
+export function collectWhenFirstIdle(load: () => Load, collect = collectAll): void {
   let before = load();
   const timer = setInterval(() => {
     const now = load();
@@ -39,7 +39,7 @@ export function collectAtFirstRest(load: () => Load, collect = collectAll): void
   }, checkIntervalMs).unref();
 }
 
-export function loadOfProcess(loopDelayMs: number | null): Load {
+export function measureProcessLoad(loopDelayMs: number | null): Load {
   const { user, system } = process.cpuUsage();
   const heapBytes = getHeapSpaceStatistics()
     .filter(({ space_name: name }) => name !== "new_space")

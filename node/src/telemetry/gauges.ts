@@ -11,7 +11,7 @@ import { readAlarmedMembers } from "../stateMachine/etcd/alarms.ts";
 import type { Metrics } from "./metrics.ts";
 
 /** The number of calls of one kind in progress, and the maximum. */
-type CallCapacity = { underWay(): number; allowed(): number };
+type CallCapacity = { inFlight(): number; allowed(): number };
 export type Calls = {
   readonly writes: CallCapacity;
   readonly reads: CallCapacity;
@@ -88,8 +88,8 @@ function registerCallGauges(
   gauge("etcd_debugging_mvcc_watch_stream_total", () => watching().calls);
   gauge("etcd_debugging_mvcc_watcher_total", () => watching().watches);
   gauge("calls_waiting", () => nodeState.member?.calls.waiting() ?? 0);
-  gauge("writes_under_way", writes.underWay);
+  gauge("writes_under_way", writes.inFlight);
   gauge("writes_allowed", writes.allowed);
-  gauge("reads_under_way", reads.underWay);
+  gauge("reads_under_way", reads.inFlight);
   gauge("reads_allowed", reads.allowed);
 }

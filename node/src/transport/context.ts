@@ -13,7 +13,7 @@ export type TransportContext = {
   readonly handshake: Handshake;
   readonly digest: Digest;
   /** The member that this boot's own channel to that key leads to; null if there is none. */
-  readonly speakerOf: (key: BootKey) => MemberId | null;
+  readonly findMemberByKey: (key: BootKey) => MemberId | null;
   readonly events: PeerEvents;
   readonly rejections: Rejections;
   /** For members that are on the roster, or were. */

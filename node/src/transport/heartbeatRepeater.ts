@@ -26,7 +26,7 @@ export type Repeater = {
   /** Notes the last message to this boot, from which its heartbeat is made. */
   record(to: Boot, peerEndpoint: string, message: Message): void;
   /** Call it on each turn of the main thread. @param leads whether heartbeats are repeated if the next turn is late */
-  cameRound(leads: boolean): void;
+  markAlive(leads: boolean): void;
   close(): Promise<void>;
 };
 
@@ -93,7 +93,7 @@ export function createRepeater({
       if (message.kind !== "append") return;
       lastAppends.set(to.bootKey, { peerEndpoint, message, atMs: performance.now() });
     },
-    cameRound(leads) {
+    markAlive(leads) {
       if (!leads && ledMs === null) return;
       const nowMs = performance.now();
       const allowedMs = budget.onTurn(nowMs, nowMs - (ledMs ?? nowMs));

@@ -163,7 +163,7 @@ async function waitUntilFinal(
     if (final === view) return true;
   }
   printLine("All is sent. Ctrl-C does no harm now, and --no-wait skips what follows.");
-  const problem = await awaitFinality(rpc, app, { tell: printLine });
+  const problem = await awaitFinality(rpc, app, { log: printLine });
   if (problem !== null) complain(`error: ${problem}; \`doctor --wait\` waits on`);
   return problem === null;
 }

@@ -84,7 +84,7 @@ async function checkDstackCluster(
   const app = deployment && toApp(deployment, contract, composeHash === null ? [] : [composeHash]);
   const needsFinality = wait || (!isInCvm && hasPhalaKms(deployment.chainId));
   if (wait && app !== null) {
-    const problem = await awaitFinality(rpc, app, { tell: complain }).catch(reasonOf);
+    const problem = await awaitFinality(rpc, app, { log: complain }).catch(reasonOf);
     if (problem !== null) complain(`warning: ${problem}`);
   }
   const checks = [

@@ -8,7 +8,7 @@ export type Leases = ReturnType<typeof createLeaseRenewer>;
 const heartbeatMs = 10_000;
 
 export function createLeaseRenewer(
-  market: Pick<Market, "speak">,
+  market: Pick<Market, "signedCall">,
   log: (message: string) => void,
   stopSignal: AbortSignal,
 ) {

@@ -29,7 +29,7 @@ export type Finality = {
 };
 
 export type WaitOptions = {
-  readonly tell: (text: string) => void;
+  readonly log: (text: string) => void;
   readonly timeoutMs?: number;
 };
 
@@ -73,7 +73,7 @@ export async function readFinality(rpc: Endpoint, app: App): Promise<Finality> {
 export async function awaitFinality(
   rpc: Endpoint,
   app: App,
-  { tell: log, timeoutMs = timeoutMsDefault }: WaitOptions,
+  { log, timeoutMs = timeoutMsDefault }: WaitOptions,
 ): Promise<string | null> {
   const startMs = performance.now();
   const wanted = await readKmsView(rpc, app, "latest");

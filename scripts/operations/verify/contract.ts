@@ -75,7 +75,7 @@ export function openContract(endpoints: readonly Endpoint[], address: string): C
     const text = `${chainId} ${codeHash} ${snapshot.text}`;
     return {
       kind: "cluster",
-      cluster: { ...snapshot.shown, chainId, contractVersion, codeHash },
+      cluster: { ...snapshot.state, chainId, contractVersion, codeHash },
       text,
     };
   }

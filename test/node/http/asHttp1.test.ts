@@ -30,7 +30,7 @@ test.each<[string, Headers]>([
   ["a late pseudo-header", [...get, ["a", "1"], [":authority", "node"]]],
   ["a header of the connection", [...get, ["transfer-encoding", "chunked"]]],
   ["a wish for chunks", [...get, ["te", "chunked"]]],
-  ["a length that is no number", [...get, ["content-length", "-1"]]],
+  ["a length that is not a number", [...get, ["content-length", "-1"]]],
   ["two lengths", [...get, ["content-length", "1"], ["content-length", "2"]]],
 ])("a request with %s is malformed", (_, headers) => {
   expect(toHttp1RequestHead(headers, false)).toBeNull();

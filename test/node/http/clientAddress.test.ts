@@ -11,7 +11,7 @@ test.each([
   ["what the client wrote is ignored", "10.0.0.1", "10.0.0.7, 192.0.2.9, 10.0.0.2", "192.0.2.9"],
   ["a proxy may come by IPv4 to an IPv6 socket", "::ffff:10.0.0.1", "192.0.2.9:443", "192.0.2.9"],
   ["an address has one spelling", "::1", "[2001:0DB8:0::1]:80", "2001:db8::1"],
-  ["an entry that is no address ends the list", "10.0.0.1", "192.0.2.9, unknown", "10.0.0.1"],
+  ["an entry that is not an address ends the list", "10.0.0.1", "192.0.2.9, unknown", "10.0.0.1"],
   ["a proxy without the header is the client", "10.0.0.1", undefined, "10.0.0.1"],
 ])("%s", (_rule, connectedFrom, header, client) => {
   expect(find(connectedFrom, header)).toBe(client);

@@ -159,7 +159,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
     },
     async command(request, forward) {
       asked.push(["command", request, forward]);
-      return service.store.carryOut(request, new AbortController().signal);
+      return service.store.executeRequest(request, new AbortController().signal);
     },
     async query(consistency, query) {
       asked.push(["query", consistency]);

@@ -66,11 +66,11 @@ test.each(["application/grpc", "text/plain"])(
 test("a call that is sent and cancelled in one piece is never executed", async () => {
   const store = loneStore();
   const asked: string[] = [];
-  const carryOut: typeof store.carryOut = (request, signal) => {
+  const executeRequest: typeof store.executeRequest = (request, signal) => {
     asked.push(request.command.slice(-1));
-    return store.carryOut(request, signal);
+    return store.executeRequest(request, signal);
   };
-  const { server } = await start({ store: { ...store, carryOut } });
+  const { server } = await start({ store: { ...store, executeRequest } });
   /** A put of this key, which has one letter. */
   const put = (stream: number, key: string) => [
     frame(headers, endOfHeaders, stream, fields("application/grpc", "/etcdserverpb.KV/Put")),

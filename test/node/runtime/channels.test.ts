@@ -79,7 +79,7 @@ test("a member that starts with a wrong clock takes the others' time as soon as 
     const membership = { valid: new Map(), outgoing: new Map() };
     const replica = () => ({ view, membership, setup: { self: a } });
     const runner = { input: vi.fn(), replica } as unknown as Runner;
-    const options = { hurryView: vi.fn() } as unknown as Options;
+    const options = { pollViewFaster: vi.fn() } as unknown as Options;
     return createPeerEvents(runner, {} as Calls, {
       ...options,
       clock,

@@ -28,7 +28,7 @@ function open(sign: () => Promise<string> = () => Promise.resolve(signature)) {
     replicated: createReplicated(storeOptions),
     calls,
     fetchFiles: () => expect.fail(),
-    contractRequester: { carryOut: () => expect.fail(), idle: () => Promise.resolve() },
+    contractRequester: { submit: () => expect.fail(), idle: () => Promise.resolve() },
     signCheckpoint: (checkpoint) => {
       signed.push(checkpoint);
       return sign();
@@ -38,7 +38,7 @@ function open(sign: () => Promise<string> = () => Promise.resolve(signature)) {
     refreshView: () => undefined,
     snapshotEvery: 3,
     log,
-    names: { ofWallet: (wallet) => wallet.replace("0x", "node") },
+    names: { forWallet: (wallet) => wallet.replace("0x", "node") },
     elections: createElectionLog(log, () => 0),
     onDefect: () => expect.fail(),
     onHalt: (exitCode, why) => halts.push({ exitCode, why }),

@@ -17,7 +17,7 @@ async function runUntilWritten(replica: Replica, input: Input, isOverloaded = ()
     journal: journal as Journal,
     send,
     perform: () => undefined,
-    carryOut: ({ wallMs }) => ({
+    executeBatch: ({ wallMs }) => ({
       kind: "propose",
       wallMs,
       commands: [{ ticket: 0, payload: Uint8Array.of(1) }],

@@ -126,7 +126,7 @@ test("the result that members store for an increment has no added field", async 
   const store = loneStore();
   const results: string[] = [];
   const command: NodeApi["command"] = async (request) => {
-    const placed = await store.carryOut(request, { aborted: false });
+    const placed = await store.executeRequest(request, { aborted: false });
     results.push(placed.result);
     return placed;
   };

@@ -162,7 +162,7 @@ test("a workload that the contract no longer lists verifies no worker, even with
     const body = signCall(ann, loneCluster, { route: registration, body: { capabilities }, nonce });
     const command = toCallCommand(registration, { params: {}, query: null, body });
     const request = toRequest(workers, command, { caller: workload, idempotencyKey: null });
-    const { result } = await store.carryOut(request, new AbortController().signal);
+    const { result } = await store.executeRequest(request, new AbortController().signal);
     return (JSON.parse(readResult(result).body) as { verified: boolean }).verified;
   };
   expect(await verifiedAt(1)).toBe(true);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { collectAtFirstRest } from "../../../node/src/telemetry/firstCollection.ts";
+import { collectWhenFirstIdle } from "../../../node/src/telemetry/firstCollection.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -7,7 +7,7 @@ afterEach(() => void vi.useRealTimers());
 function setUp() {
   const load = { cpuMs: 0, heapBytes: 50e6, loopDelayMs: 1 };
   const collect = vi.fn(async () => undefined);
-  collectAtFirstRest(() => ({ ...load }), collect);
+  collectWhenFirstIdle(() => ({ ...load }), collect);
   function collectionsAfter(change: Partial<typeof load>): number {
     Object.assign(load, change);
     vi.advanceTimersToNextTimer();

@@ -12,10 +12,10 @@ test("a node that waits for the guest agent reports that it is not the leader an
     startedMs: performance.now() - 2_000,
   });
   const metrics = createMetrics();
-  const room = { underWay: () => 3, allowed: () => 64 };
+  const room = { inFlight: () => 3, allowed: () => 64 };
   registerNodeGauges(metrics, nodeState, {
     writes: room,
-    reads: { ...room, underWay: () => 5 },
+    reads: { ...room, inFlight: () => 5 },
     watching: () => ({ calls: 1, watches: 2 }),
   });
   const text = metrics.render();

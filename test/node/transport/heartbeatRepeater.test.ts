@@ -42,12 +42,12 @@ test("heartbeats are repeated while the main thread is late", async () => {
   const [leader, follower] = [await startPeer(alice, { limits }), await startPeer(bob)];
   await introduce(leader, follower);
   leader.peers.send(follower.boot, appendOf(3));
-  leader.peers.cameRound(true);
+  leader.peers.markAlive(true);
   await eventually(() => follower.messages.length >= 5);
   expect(follower.messages.map(entriesOf).slice(0, 3)).toEqual([3, 0, 0]);
   expect(follower.messages.every(({ from }) => from.bootKey === leader.boot.bootKey)).toBe(true);
 
-  leader.peers.cameRound(false);
+  leader.peers.markAlive(false);
   await eventually(() => repeatedBy(leader) !== undefined);
   await delay(10 * limits.repeatMs);
   expect(follower.messages.length - 1).toBeLessThanOrEqual(repeatedBy(leader) ?? 0);
@@ -60,7 +60,7 @@ test("heartbeats are no longer repeated once the main thread hangs", async () =>
   // The second thread may need the first hangs to start and connect. It reports each hang when the next turn comes.
   while (repeatedBy(leader) === undefined) {
     leader.peers.send(follower.boot, appendOf(1));
-    leader.peers.cameRound(true);
+    leader.peers.markAlive(true);
     await delay(3 * hanging.repeatMsMax);
   }
   expect(repeatedBy(leader)).toBeLessThanOrEqual(hanging.repeatMsMax / limits.repeatMs);
@@ -73,7 +73,7 @@ test("heartbeats are repeated only for as long as the budget lasts", async () =>
   await introduce(leader, follower);
   while (repeatedBy(leader) === undefined) {
     leader.peers.send(follower.boot, appendOf(1));
-    leader.peers.cameRound(true);
+    leader.peers.markAlive(true);
     await delay(3 * budgeted.repeatMsPerMinute);
   }
   expect(repeatedBy(leader)).toBeLessThanOrEqual(budgeted.repeatMsPerMinute / limits.repeatMs);
@@ -83,8 +83,8 @@ test("a former leader repeats no heartbeats", async () => {
   const [former, follower] = [await startPeer(alice, { limits }), await startPeer(bob)];
   await introduce(former, follower);
   former.peers.send(follower.boot, appendOf(0));
-  former.peers.cameRound(true);
-  former.peers.cameRound(false);
+  former.peers.markAlive(true);
+  former.peers.markAlive(false);
   await delay(3 * limits.lateMs);
   expect(follower.messages.map(entriesOf)).toEqual([0]);
 });

@@ -38,7 +38,7 @@ export function createConfirmationCheck(
     const showing = new Map<Endpoint, Snapshot>();
     for (const endpoint of endpoints) {
       const latest = readerOf(endpoint).latest();
-      if (latest !== null && mandateKey(latest.shown.view) === key) showing.set(endpoint, latest);
+      if (latest !== null && mandateKey(latest.state.view) === key) showing.set(endpoint, latest);
     }
     // Reads may overlap, so an endpoint may show another mandate by now.
     if (showing.size < quorum) return false;
@@ -64,7 +64,10 @@ export function createConfirmationCheck(
     return confirmed;
   }
 
-  async function hadMandateEarlier(endpoint: Endpoint, { shown }: Snapshot): Promise<boolean> {
+  async function hadMandateEarlier(
+    endpoint: Endpoint,
+    { state: shown }: Snapshot,
+  ): Promise<boolean> {
     const number = shown.block.number - BigInt(confirmations - 1);
     if (number < 0n) return false;
     try {
@@ -83,11 +86,11 @@ export function createConfirmationCheck(
 /** If the previous block is known, no call is needed. Any other block may be on another branch. */
 function decide(
   before: CachedCheck | undefined,
-  { shown, parentHash }: Snapshot,
+  { state: shown, parentHash }: Snapshot,
   query: () => Promise<boolean>,
 ): Promise<boolean> {
-  if (before?.snapshot.shown.block.hash !== parentHash) return query();
-  const beganHere = mandateKey(before.snapshot.shown.view) !== mandateKey(shown.view);
+  if (before?.snapshot.state.block.hash !== parentHash) return query();
+  const beganHere = mandateKey(before.snapshot.state.view) !== mandateKey(shown.view);
   if (beganHere) return Promise.resolve(false);
   return before.confirmed.then(
     (already) => already || query(),

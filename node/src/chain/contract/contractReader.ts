@@ -28,7 +28,7 @@ export type UnconfirmedView = Omit<ContractView, "confirmed">;
 export type ContractState = Omit<ChainView, "view"> & { readonly view: UnconfirmedView };
 
 export type Snapshot = {
-  readonly shown: ContractState;
+  readonly state: ContractState;
   /** Hash of the previous block, 0x-hex. */
   readonly parentHash: string;
   /** The contract's whole state as text, without the block: equal texts mean equal states. */
@@ -90,8 +90,8 @@ export function createContractReader(
   let last: Snapshot | null = null;
 
   async function snapshot(): Promise<Snapshot> {
-    const header = await readNewestHeader(endpoint, last?.shown.block.number ?? 0n);
-    if (last?.shown.block.hash === header.hash) return last;
+    const header = await readNewestHeader(endpoint, last?.state.block.number ?? 0n);
+    if (last?.state.block.hash === header.hash) return last;
     const block = toBlock(header);
     const at = { blockHash: block.hash };
     const [cluster, pending, anchor, owner, workloads] = await Promise.all([
@@ -106,7 +106,7 @@ export function createContractReader(
       typeof value === "bigint" ? value.toString() : value,
     );
     const state = decoded(() => toContractState({ cluster, pending, anchor }, digest));
-    last = { shown: { ...state, owner, workloads, block }, parentHash: header.parentHash, text };
+    last = { state: { ...state, owner, workloads, block }, parentHash: header.parentHash, text };
     return last;
   }
 

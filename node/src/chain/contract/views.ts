@@ -22,12 +22,12 @@ export function createViews(
   let newest: { readonly text: string; readonly chainView: ChainView } | null = null;
 
   async function read(): Promise<ChainView> {
-    const { shown, text } = await readWithQuorum(endpoints, quorum, {
+    const { state: shown, text } = await readWithQuorum(endpoints, quorum, {
       query: (endpoint) => readerOf(endpoint).snapshot(),
       toKey: ({ text }) => text,
       // An endpoint that lags must not take the node back to an older block
       // while others may have a newer one.
-      preferred: ({ shown }) => shown.block.number >= newestNumber(),
+      preferred: ({ state: shown }) => shown.block.number >= newestNumber(),
       onSettled,
     });
     const confirmed = await isConfirmed(mandateKey(shown.view));

@@ -43,7 +43,7 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
   return { record, disagreeing: () => disagreeing };
 }
 
-function summarize({ shown }: Snapshot): object {
+function summarize({ state: shown }: Snapshot): object {
   const { view, block } = shown;
   const { mandate, leader, beginnings, roster } = view;
   const beginning = beginnings.at(-1);

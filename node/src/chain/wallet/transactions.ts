@@ -28,7 +28,7 @@ export type SenderOptions = {
   readonly currentFees: () => Promise<Fees>;
   /** Maximum cost of a transaction and its replacements, in wei. */
   readonly costMax: bigint;
-  readonly funds: Pick<Funds, "noteFailure" | "noteCeiling" | "noteEnded">;
+  readonly funds: Pick<Funds, "recordFailure" | "recordFeeCap" | "recordTransaction">;
   readonly chainId: number;
   readonly contract: string;
   readonly wallet: Wallet;

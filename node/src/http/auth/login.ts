@@ -22,7 +22,7 @@ import {
   verifyContractSignature,
 } from "../../walletSignature.ts";
 import { callMsMax } from "../etcd/context.ts";
-import { giveTokenTo } from "../etcd/tokens.ts";
+import { issuePasswordlessToken } from "../etcd/tokens.ts";
 import type { JobQueue } from "../load/jobQueue.ts";
 import { invalid } from "../message/jsonBody.ts";
 import { RequestError } from "../message/problem.ts";
@@ -113,7 +113,7 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
   function issueToken(user: string, endsMs?: number): Promise<string> {
     const signal = AbortSignal.timeout(callMsMax);
     const call = { service, caller: null, address: "", signal };
-    return giveTokenTo(call, user, endsMs).catch((error: unknown) => {
+    return issuePasswordlessToken(call, user, endsMs).catch((error: unknown) => {
       if (error instanceof EtcdError) throw loginRefused(`${user}: ${error.message}`);
       throw error;
     });

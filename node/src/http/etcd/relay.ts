@@ -19,7 +19,7 @@ export function relayTransaction(call: Call, request: Uint8Array): Promise<Uint8
 export function sendTransaction(call: Call, command: Bytes): Promise<CommandResult> {
   if (command.length > commandBytesMax) return Promise.reject(new EtcdError("requestTooLarge"));
   const forwarded = { caller: call.caller, service: "etcd/txn", command };
-  return retryWithoutLeader(call, () => call.service.store.carryOut(forwarded, call.signal));
+  return retryWithoutLeader(call, () => call.service.store.executeRequest(forwarded, call.signal));
 }
 
 /** The leader's header has only the revision. This member's own fields are appended to it. */

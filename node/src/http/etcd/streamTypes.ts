@@ -1,7 +1,7 @@
 /** The two directions of a streaming call, independent of gRPC and JSON. */
 
 export type Reservation = {
-  /** null if there is room now. @throws by its promise: EtcdError noAnswerRoom */
+  /** null if the memory is available now. Rejects with EtcdError noAnswerRoom. */
   readonly turn: Promise<void> | null;
   /** Takes effect once the answers that were given so far are sent. */
   release(): void;

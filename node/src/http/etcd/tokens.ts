@@ -48,7 +48,7 @@ export async function issuePasswordToken(call: Call, supplied: Credentials): Pro
  * @param endsMs when that proof ends; no token outlives it Rejects with EtcdError authFailed if it is not a user,
  * authNotEnabled
  */
-export async function giveTokenTo(
+export async function issuePasswordlessToken(
   call: Call,
   name: string,
   endsMs = Number.POSITIVE_INFINITY,

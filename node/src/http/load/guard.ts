@@ -2,7 +2,7 @@
 import { ClusterError } from "../../errors.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { createCommandBudget } from "../../runtime/calls/commandBudget.ts";
-import type { NodeApi, Room } from "../../runtime/nodeApi.ts";
+import type { CallCapacity, NodeApi } from "../../runtime/nodeApi.ts";
 import {
   type CallOutcome,
   type ConcurrencyBounds,
@@ -100,8 +100,8 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
   };
 }
 
-function describeLimit({ inFlight: underWay, allowed }: ConcurrencyLimit): Room {
-  return { underWay: underWay(), allowed: allowed() };
+function describeLimit({ inFlight, allowed }: ConcurrencyLimit): CallCapacity {
+  return { underWay: inFlight(), allowed: allowed() };
 }
 
 function classifyError(error: unknown): CallOutcome {

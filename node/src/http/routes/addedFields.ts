@@ -11,7 +11,7 @@ import { identify, type RequestCredentials } from "../etcd/tokens.ts";
 export type RouteRequest = {
   readonly service: NodeApi;
   readonly route: string;
-  readonly shown: RequestCredentials;
+  readonly credentials: RequestCredentials;
 };
 
 /** @returns the fields that these services add to the route's response, except those that it has already */
@@ -80,7 +80,7 @@ function findLeaderAgeMs(service: NodeApi): number | null {
 /** Reads the store directly, because `service.query` waits for its turn behind other clients' calls. */
 async function queryLocally(
   definition: AnyService,
-  { service, route, shown: credentials }: RouteRequest,
+  { service, route, credentials }: RouteRequest,
 ): Promise<unknown> {
   const call = definition.calls.find((one) => one.kind === "query" && one.route === route);
   if (call === undefined) return null;

@@ -83,7 +83,7 @@ async function handleAlias(
   const input = {
     params: getPathParams(context),
     search: getQueryString(context),
-    shown: getCredentials(context),
+    credentials: getCredentials(context),
   };
   const idempotencyKey = req.header("idempotency-key") ?? null;
   return callCommand(dependencies, declared, { ...input, idempotencyKey, body, alias });

@@ -182,7 +182,7 @@ export const nodeRoutes: readonly Endpoint[] = [
 ];
 
 async function status({ service, services }: AppOptions, context: Context): Promise<HttpResponse> {
-  const request = { service, route: "GET /status", shown: getCredentials(context) };
+  const request = { service, route: "GET /status", credentials: getCredentials(context) };
   return jsonResponse(await withAddedFields(services, request, service.status()));
 }
 
@@ -218,7 +218,7 @@ async function log(
   if (getQueryString(context) !== "") return jobs.inSteps(logSteps(read));
   const entries: LogRecord[] = [];
   const response = await jobs.inSteps(logSteps(read, (entry) => entries.push(entry)));
-  const request = { service, route: "GET /log", shown: credentials };
+  const request = { service, route: "GET /log", credentials };
   const added = jsonResponse(await computeAddedFields(services, request, { entries })).body;
   if (added === "{}") return response;
   return { ...response, body: `${response.body.slice(0, -1)},${added.slice(1)}` };
@@ -294,7 +294,7 @@ async function health({ service, services }: AppOptions, context: Context): Prom
   const more = { ...(away && { away }), ...details };
   const now = service.health();
   if (!now.ok) throw new RequestError({ code: "node.unhealthy", more }, now.reason);
-  const request = { service, route: "GET /health", shown: getCredentials(context) };
+  const request = { service, route: "GET /health", credentials: getCredentials(context) };
   // The field `health` is for monitors of etcd.
   return jsonResponse(
     await withAddedFields(services, request, { ...now, health: "true", ...more }),

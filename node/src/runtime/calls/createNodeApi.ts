@@ -64,7 +64,7 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
   let handedOverMs = Number.NEGATIVE_INFINITY;
   return {
     store: {
-      carryOut(request, signal) {
+      executeRequest(request, signal) {
         if (signal.aborted) return Promise.reject(overloaded("the request expired in the queue"));
         const { caller, service, command } = request;
         const fullRequest = { caller, service, command, idempotencyKey: null };

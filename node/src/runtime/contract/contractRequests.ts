@@ -52,14 +52,14 @@ export type ContractRequesterOptions = {
 
 /** Executes requests in the background. `idle` resolves when none is in progress. */
 export type ContractRequester = {
-  carryOut(request: ContractRequest, view: ContractView): void;
+  submit(request: ContractRequest, view: ContractView): void;
   idle(): Promise<void>;
 };
 
 export function createContractRequester(options: ContractRequesterOptions): ContractRequester {
   const inFlight = new Set<Promise<void>>();
   return {
-    carryOut(request, view) {
+    submit(request, view) {
       const work = sendAndLog(options, request, view).finally(() => inFlight.delete(work));
       inFlight.add(work);
     },

@@ -52,7 +52,7 @@ const [retriesMax, retryMs] = [2, 500];
 
 export function trackMandates(
   read: ReadMandates,
-  names: Pick<MemberNames, "ofToken">,
+  names: Pick<MemberNames, "forToken">,
   log: Log,
 ): Mandates {
   const known = new Map<number, KnownMandate>();
@@ -148,11 +148,11 @@ function withTokens(
 
 function withNames(
   { logged: { removed: _, ...begun }, tokens }: KnownMandate,
-  names: Pick<MemberNames, "ofToken">,
+  names: Pick<MemberNames, "forToken">,
 ): MandateStart {
   function findName(slot: number): string {
     const tokenId = tokens.get(slot);
-    return tokenId === undefined ? "a former member" : names.ofToken(tokenId);
+    return tokenId === undefined ? "a former member" : names.forToken(tokenId);
   }
   return { ...begun, leaderName: findName(begun.leader), voterNames: begun.voters.map(findName) };
 }

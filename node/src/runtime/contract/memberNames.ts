@@ -13,9 +13,9 @@ export type MemberNames = {
   /** Records the name that a token was minted with. It is untrusted text, and may be empty. */
   add(tokenId: bigint, minted: string): void;
   has(tokenId: bigint): boolean;
-  ofToken(tokenId: bigint): string;
+  forToken(tokenId: bigint): string;
   /** The wallet itself if the contract has not listed it since this process started. */
-  ofWallet(wallet: string): string;
+  forWallet(wallet: string): string;
   findToken(wallet: string): bigint | undefined;
 };
 
@@ -26,7 +26,7 @@ export function createMemberNames(): MemberNames {
   const tokens = new Map<string, bigint>();
   let listed: readonly bigint[] = [];
 
-  function ofToken(tokenId: bigint): string {
+  function forToken(tokenId: bigint): string {
     const name = names.get(tokenId) ?? "";
     // If two listed members have the same name, the one with the older token keeps it.
     const isTaken = listed.some((other) => other < tokenId && names.get(other) === name);
@@ -41,10 +41,10 @@ export function createMemberNames(): MemberNames {
     },
     add: (tokenId, minted) => void names.set(tokenId, printable(minted.trim())),
     has: (tokenId) => names.has(tokenId),
-    ofToken,
-    ofWallet(wallet) {
+    forToken,
+    forWallet(wallet) {
       const tokenId = tokens.get(wallet);
-      return tokenId === undefined ? wallet : ofToken(tokenId);
+      return tokenId === undefined ? wallet : forToken(tokenId);
     },
     findToken: (wallet) => tokens.get(wallet),
   };

@@ -28,9 +28,9 @@ export type DutiesOptions = {
   /** Milliseconds since the Unix epoch. */
   readonly wallMs: () => number;
   /** Executes a request. Resolves once it is committed. */
-  readonly carryOut: (request: Uint8Array) => Promise<{ readonly result: string }>;
+  readonly executeRequest: (request: Uint8Array) => Promise<{ readonly result: string }>;
   /** 32 bytes as hex, the same on every member. */
-  readonly secretOf: (path: string) => Promise<string>;
+  readonly deriveSecret: (path: string) => Promise<string>;
   readonly shareWallet: OpenSharedWallet;
   /** Runs a service's code. `outside` runs what the node does for it meanwhile. */
   readonly within: Host["within"];
@@ -50,9 +50,9 @@ const retry = { firstMs: 200, maxMs: 60_000 } as const;
 
 export function createDuties(options: DutiesOptions): Duties {
   const { services, replicated, nowMs, wallMs, log } = options;
-  const getWallet: TransactOptions["walletOf"] = async (service, rpcUrls) =>
-    options.shareWallet(await options.secretOf(secretPath(service, "wallet")), rpcUrls);
-  const transact = createTransact({ ...options, walletOf: getWallet });
+  const getWallet: TransactOptions["getWallet"] = async (service, rpcUrls) =>
+    options.shareWallet(await options.deriveSecret(secretPath(service, "wallet")), rpcUrls);
+  const transact = createTransact({ ...options, getWallet });
   const byName = new Map(services.map((service) => [service.name, service]));
   let waiting = createDutyQueue();
   let leaderTerm: Term | null = null;
@@ -74,7 +74,7 @@ export function createDuties(options: DutiesOptions): Duties {
     const [{ signal }, queue] = [leading, waiting];
     const attempt = task.attempts;
     try {
-      await runDuty({ ...options, transact, walletOf: getWallet }, service, duty, {
+      await runDuty({ ...options, transact, getWallet }, service, duty, {
         attempt,
         signal,
       });
@@ -123,7 +123,7 @@ export function createDuties(options: DutiesOptions): Duties {
 export const secretPath = (service: string, name: string): string => `service/${service}/${name}`;
 
 async function runDuty(
-  options: DutiesOptions & Pick<TransactOptions, "walletOf"> & { readonly transact: Transact },
+  options: DutiesOptions & Pick<TransactOptions, "getWallet"> & { readonly transact: Transact },
   service: AnyService,
   { kind, id, name, input }: Duty,
   { attempt, signal }: { readonly attempt: number; readonly signal: AbortSignal },
@@ -131,7 +131,7 @@ async function runDuty(
   const { outside } = options;
   const origin = { caller: null, idempotencyKey: null };
   if (kind === "timer") {
-    await options.carryOut(encodeRequest(toRequest(service, ["timer", id], origin)));
+    await options.executeRequest(encodeRequest(toRequest(service, ["timer", id], origin)));
     return;
   }
   const effect = service.effects.get(name);
@@ -142,8 +142,8 @@ async function runDuty(
     id,
     attempt,
     signal: abortSignal,
-    wallet: () => outside(async () => (await options.walletOf(service.name)).address),
-    secret: (secret) => outside(() => options.secretOf(secretPath(service.name, secret))),
+    wallet: () => outside(async () => (await options.getWallet(service.name)).address),
+    secret: (secret) => outside(() => options.deriveSecret(secretPath(service.name, secret))),
     transact(outgoing) {
       sent += 1;
       return outside(() => options.transact(service, { id, nth: sent }, outgoing));
@@ -156,5 +156,7 @@ async function runDuty(
       throw new Error("it took too long, or this node is no longer the leader");
     }),
   ]);
-  await options.carryOut(encodeRequest(toRequest(service, ["effect", id, result ?? null], origin)));
+  await options.executeRequest(
+    encodeRequest(toRequest(service, ["effect", id, result ?? null], origin)),
+  );
 }

@@ -9,7 +9,7 @@ import { withDeadline } from "./deadline.ts";
 const currentServiceStorage = new AsyncLocalStorage<string>();
 
 /** The service whose code is running, or has started the running code. */
-export const serviceAtWork = (): string | undefined => currentServiceStorage.getStore();
+export const getCurrentService = (): string | undefined => currentServiceStorage.getStore();
 /** Runs the node's own code at a service's request. */
 export const runOutsideService = <Result>(run: () => Result): Result =>
   currentServiceStorage.exit(run);

@@ -14,9 +14,9 @@ import type { SharedWallet, SignedTransaction } from "./sharedWallet.ts";
 export type TransactOptions = {
   readonly replicated: () => Pick<Replicated, "read">;
   /** Executes a request. Resolves with its result once it is committed. */
-  readonly carryOut: (request: Uint8Array) => Promise<{ readonly result: string }>;
+  readonly executeRequest: (request: Uint8Array) => Promise<{ readonly result: string }>;
   /** @param rpcUrls endpoints of a chain other than the membership contract's */
-  readonly walletOf: (service: string, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
+  readonly getWallet: (service: string, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
 };
 
 export type Transact = (
@@ -27,7 +27,11 @@ export type Transact = (
 
 type TransactionKey = Pick<PendingTransaction, "id" | "nth" | "chain">;
 
-export function createTransact({ replicated, carryOut, walletOf }: TransactOptions): Transact {
+export function createTransact({
+  replicated,
+  executeRequest,
+  getWallet,
+}: TransactOptions): Transact {
   /** Transactions wait for each other, because the next nonce is known only once the last one is recorded. */
   let queue: Promise<unknown> = Promise.resolve();
 
@@ -38,13 +42,13 @@ export function createTransact({ replicated, carryOut, walletOf }: TransactOptio
   ): Promise<readonly SignedTransaction[]> {
     const origin = { caller: null, idempotencyKey: null };
     const request = toRequest(service, ["sent", id, nth, signed, chain], origin);
-    const { status, body } = readResult((await carryOut(encodeRequest(request))).result);
+    const { status, body } = readResult((await executeRequest(encodeRequest(request))).result);
     if (status !== 200) throw new Error(`the transaction was not recorded: ${body}`);
     return JSON.parse(body) as readonly SignedTransaction[];
   }
 
   return async (service, effect, outgoing) => {
-    const wallet = await walletOf(service.name, outgoing.rpcUrls);
+    const wallet = await getWallet(service.name, outgoing.rpcUrls);
     const { chain } = wallet;
     const key = { ...effect, chain };
     const turn = queue.then(async () => {

@@ -10,7 +10,7 @@ import type { ElectionLine, ElectionLog } from "./electionLog.ts";
 
 export type ClusterChangesOptions = {
   readonly elections: Pick<ElectionLog, "write">;
-  readonly names: Pick<MemberNames, "ofToken" | "ofWallet">;
+  readonly names: Pick<MemberNames, "forToken" | "forWallet">;
   /** Resolves when names that are about to arrive have done so. */
   readonly namesSettled: () => Promise<void>;
   readonly mandates: Pick<Mandates, "latest" | "caughtUp">;
@@ -62,7 +62,7 @@ function describeMembers(
     const size = count === 1 ? "1 member" : `${count} members`;
     return {
       event,
-      message: `${names.ofToken(tokenId)} ${event} the cluster, which now has ${size}`,
+      message: `${names.forToken(tokenId)} ${event} the cluster, which now has ${size}`,
       fields: { member: id, tokenId: tokenId.toString(), mandate: now.view.mandate },
     };
   }
@@ -91,7 +91,7 @@ function describeLeaders(
     now.mandate > before.mandate
       ? "the RPC endpoint did not return the votes and the transaction"
       : `a reorganisation of the chain took back mandate ${before.mandate}`;
-  const leaderName = names.ofWallet(now.leader);
+  const leaderName = names.forWallet(now.leader);
   const fields = { mandate: now.mandate, leaderName };
   return [
     { event: "new-leader", message: `${leaderName} is the new leader: ${explanation}`, fields },

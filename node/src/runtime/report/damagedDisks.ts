@@ -5,13 +5,13 @@ import type { Calls } from "../calls/calls.ts";
 import { listNames, type MemberNames } from "../contract/memberNames.ts";
 import type { Log } from "../ports.ts";
 
-type Names = Pick<MemberNames, "ofWallet">;
+type Names = Pick<MemberNames, "forWallet">;
 
 /** @returns what the cluster waits for; null if no damaged disk is in the way */
 export function describeDamagedDisks(replica: Replica, names: Names): string | null {
   const disks = findBlockingDisks(replica);
   if (disks.length === 0) return null;
-  const memberNames = listNames(disks.map(({ member }) => names.ofWallet(member)));
+  const memberNames = listNames(disks.map(({ member }) => names.forWallet(member)));
   const ids = disks.map(({ damageId }) => damageId).join(",");
   return (
     `an operator: data was lost on the disk of ${memberNames}, so a cold start may lose acknowledged writes. ` +

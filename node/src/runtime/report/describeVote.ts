@@ -6,12 +6,12 @@ import type { ElectionLine } from "./electionLog.ts";
 /** @returns null for a note that is not about an election */
 export function describeVote(
   { event: note, detail }: Note,
-  names: Pick<MemberNames, "ofWallet">,
+  names: Pick<MemberNames, "forWallet">,
 ): ElectionLine | null {
   const fields = { event: note, ...detail };
   const { leader: leaderWallet, successor } = detail;
-  const leader = names.ofWallet(String(leaderWallet));
-  const vote = `no confidence in ${leader}, with ${names.ofWallet(String(successor))} as successor`;
+  const leader = names.forWallet(String(leaderWallet));
+  const vote = `no confidence in ${leader}, with ${names.forWallet(String(successor))} as successor`;
   switch (note) {
     case "leader-suspected": {
       const message = `${leader} ${describeFailure(detail)}: suspecting the leader`;

@@ -21,7 +21,7 @@ export function memberStatuses(
   const row = (record: MemberRecord, pending: boolean) =>
     memberStatus(replica, {
       record,
-      name: names.ofToken(record.tokenId),
+      name: names.forToken(record.tokenId),
       pending,
       nowMs,
       verdictOf: findVerdict,
@@ -39,7 +39,7 @@ export function peerStatuses({ member, names }: NodeState): readonly PeerStatus[
   const self = member.runner.replica().setup.self.member;
   const others = [...view.members, ...view.pending].filter(({ id }) => id !== self);
   return others.map(({ slot, tokenId, id, endpoint }) => ({
-    name: names.ofToken(tokenId),
+    name: names.forToken(tokenId),
     slot,
     wallet: id,
     endpoint,

@@ -17,7 +17,7 @@ const goneForGoodAfterMs = 60_000;
 export function describeMissingMembers(
   replica: Replica,
   { view, members }: ChainView,
-  names: Pick<MemberNames, "ofToken">,
+  names: Pick<MemberNames, "forToken">,
 ): string | null {
   const { setup } = replica;
   const { length } = members;
@@ -34,12 +34,12 @@ export function describeMissingMembers(
     const leader = members.find(({ id }) => id === view.leader);
     if (leader === undefined || !isColdStartPending(replica, view)) return null;
     return (
-      `${names.ofToken(leader.tokenId)} (${leader.endpoint}): it leads the cold start, which waits ` +
+      `${names.forToken(leader.tokenId)} (${leader.endpoint}): it leads the cold start, which waits ` +
       "for the members' disks. If this lasts, check /health there"
     );
   }
   const missingNames = listNames(
-    missing.map(({ tokenId, endpoint }) => `${names.ofToken(tokenId)} (${endpoint})`),
+    missing.map(({ tokenId, endpoint }) => `${names.forToken(tokenId)} (${endpoint})`),
   );
   if (present.length < quorum)
     return `${missingNames}: of ${length} members, ${quorum} have to be in touch`;

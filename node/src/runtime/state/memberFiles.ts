@@ -14,7 +14,7 @@ import type { StoreFiles } from "./storeFiles.ts";
 export type MemberFilesOptions = {
   readonly journal: Pick<Journal, "openStoreFiles">;
   /** 32 bytes as hex, the same on every member. */
-  readonly secretOf: (path: string) => Promise<string>;
+  readonly deriveSecret: (path: string) => Promise<string>;
   readonly services: readonly AnyService[];
   readonly log: Log;
   readonly replica: () => Replica;
@@ -36,7 +36,7 @@ export async function openMemberFiles(options: MemberFilesOptions): Promise<Memb
   const { replica, peers, log } = options;
   const client = createFileClient(peers, () => listReachable(replica()));
   const files = options.journal.openStoreFiles({
-    sealKey: Buffer.from(await options.secretOf(sealKeyPath), "hex"),
+    sealKey: Buffer.from(await options.deriveSecret(sealKeyPath), "hex"),
     resident: listServiceKeys(options.services),
     fetchValues: client.fetchValues,
   });

@@ -28,15 +28,15 @@ type Search<Genes> = {
 
 /** @returns the front: every solution found that no other one dominates, one for each set of merits */
 export function evolve<Genes>(search: Search<Genes>): readonly Solution<Genes>[] {
-  const { evaluate: judge, breed, random, populationSize, evaluationsMax } = search;
-  const seeds = search.seeds.map(judge);
+  const { evaluate, breed, random, populationSize, evaluationsMax } = search;
+  const seeds = search.seeds.map(evaluate);
   let left = evaluationsMax - seeds.length;
   let population = rankSolutions(seeds);
   while (left > 0) {
     const parents = population;
     const parent = (): Genes => tournament(parents, random).solution.genes;
     const children = Array.from({ length: Math.min(left, populationSize) }, () =>
-      judge(breed(parent(), parent())),
+      evaluate(breed(parent(), parent())),
     );
     left -= children.length;
     const all = [...parents.map(({ solution }) => solution), ...children];

@@ -24,7 +24,7 @@ const sweepsPerKeepAlive = 60;
 export function createOpenStreams(options: {
   readonly limits: Pick<Limits, "streamSweepMs" | "streamSilenceMs">;
   readonly isCurrent: (boot: Boot) => boolean;
-  readonly access: Pick<StreamAccess, "speakerOf">;
+  readonly access: Pick<StreamAccess, "findMemberByKey">;
 }): OpenStreams {
   const { limits, isCurrent, access } = options;
   /** With the time for which the other end has had no channel. Counted in sweeps, so a stall here adds nothing. */
@@ -38,7 +38,7 @@ export function createOpenStreams(options: {
     for (const [stream, before] of silentMs) {
       const { boot, far } = stream;
       if (boot === null) continue;
-      const ms = access.speakerOf(boot.bootKey) === null ? before + limits.streamSweepMs : 0;
+      const ms = access.findMemberByKey(boot.bootKey) === null ? before + limits.streamSweepMs : 0;
       silentMs.set(stream, ms);
       if (!isCurrent(boot) || ms > limits.streamSilenceMs) abort(stream);
       else if (sweeps % sweepsPerKeepAlive === 0) far.keepAlive?.();

@@ -91,7 +91,7 @@ export function createStreams(options: StreamsOptions): Streams {
   }
 
   async function receive(key: BootKey, socket: TLSSocket): Promise<void> {
-    const member = access.speakerOf(key);
+    const member = access.findMemberByKey(key);
     const boot = member === null ? null : { member, bootKey: key };
     if (boot === null || !isCurrent(boot)) return refuse(socket, "not-a-member", limits);
     const [name = "", target = ""] = (await readLine(socket, limits.helloMs))?.split(" ") ?? [];

@@ -72,7 +72,7 @@ test("a 101 Switching Protocols response fails the call at once", async () => {
   const upgrade =
     "HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: other\r\n\r\n";
   const endpoint = await endpointOf((socket) => socket.on("data", () => socket.write(upgrade)));
-  await expect(endpoint.call("eth_chainId", [])).rejects.toThrow("without an HTTP answer");
+  await expect(endpoint.call("eth_chainId", [])).rejects.toThrow("without an HTTP response");
 });
 
 test("an endless response is cut off", async () => {

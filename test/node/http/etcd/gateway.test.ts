@@ -17,7 +17,7 @@ import { loneStore } from "../../../support/loneStore.ts";
 import { storeOptions } from "../../../support/raising.ts";
 import { host, nextAnswer, start } from "../wire.ts";
 
-type Attempt = () => ReturnType<StoreAccess["carryOut"]>;
+type Attempt = () => ReturnType<StoreAccess["executeRequest"]>;
 
 const failing = (fault: CallFault) => () =>
   Promise.reject(new ClusterError(fault, "as the node said"));
@@ -34,7 +34,10 @@ async function withLease(): Promise<Pick<StoreAccess, "read">> {
   const command = encode(leaseGrantRequest, { ID: 7n, TTL: 20 });
   const request = { caller: null, service: "etcd/lease-grant" };
   const { signal } = new AbortController();
-  await store.carryOut({ ...request, command: Buffer.from(command).toString("latin1") }, signal);
+  await store.executeRequest(
+    { ...request, command: Buffer.from(command).toString("latin1") },
+    signal,
+  );
   return { read: store.read };
 }
 
@@ -43,7 +46,7 @@ async function startStore(attempts: readonly Attempt[], overrides: Partial<Store
   const replicated = createReplicated(storeOptions);
   const left = [...attempts];
   const store: StoreAccess = {
-    carryOut: () => (left.shift() ?? failing({ code: "overloaded", retryAfterMs: 1_000 }))(),
+    executeRequest: () => (left.shift() ?? failing({ code: "overloaded", retryAfterMs: 1_000 }))(),
     read: async (_consistency, read) => replicated.read(read),
     subscribe: replicated.subscribe,
     copy: replicated.copy,

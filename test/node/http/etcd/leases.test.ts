@@ -36,9 +36,9 @@ test("an anonymous client sees a lease's TTL but not its keys, and a missing lea
   const { ask } = client({
     store: {
       ...store,
-      carryOut(request, signal) {
+      executeRequest(request, signal) {
         commands.push(request.service);
-        return store.carryOut(request, signal);
+        return store.executeRequest(request, signal);
       },
     },
   });

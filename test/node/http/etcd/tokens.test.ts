@@ -1,7 +1,7 @@
 /** Tokens become invalid together with what they are based on. */
 import { expect, test } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { giveTokenTo, identify } from "../../../../node/src/http/etcd/tokens.ts";
+import { identify, issuePasswordlessToken } from "../../../../node/src/http/etcd/tokens.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import { secretKey } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { loneStore } from "../../../support/loneStore.ts";
@@ -30,7 +30,7 @@ async function withAnna() {
     store,
     manage,
     addAnna,
-    proven: (name: string) => giveTokenTo(call, name),
+    proven: (name: string) => issuePasswordlessToken(call, name),
     async signIn(name: string, password: string) {
       const { token } = await own.ask("etcdserverpb.Auth/Authenticate", { name, password });
       return token as string;

@@ -57,9 +57,9 @@ test.each([
   ["a text that is cut off", "0005 61", "end too early"],
   ["a number without end", "ffff ffff ffff ff", "more than 28 bits"],
   ["a table that is too large", "3fe2 1f", "a table of 4097 bytes"],
-  ["a table that changes amid headers", "82 20", "amid headers"],
-  ["padding that is no end of a text", "0081 00", "not in the code"],
-  ["the end of a text within it", "0084 ffff ffff", "not in the code"],
+  ["a table size update after a header", "82 20", "after the first header"],
+  ["invalid Huffman padding", "0081 00", "invalid Huffman code"],
+  ["the end symbol inside a string", "0084 ffff ffff", "invalid Huffman code"],
 ])("a header block is refused: %s", (_what, block, why) => {
   expect(() => decodeHeaders(newTable(), hex(block))).toThrow(why);
 });

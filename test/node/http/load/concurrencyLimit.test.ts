@@ -4,7 +4,7 @@ import {
   createConcurrencyLimit,
 } from "../../../../node/src/http/load/concurrencyLimit.ts";
 
-const limits = { callsMin: 4, callsFirst: 100, callsMax: 200, targetMs: 50, intervalMs: 10 };
+const limits = { callsMin: 4, callsInitial: 100, callsMax: 200, targetMs: 50, intervalMs: 10 };
 
 function open() {
   const clock = { nowMs: 0 };
@@ -26,7 +26,7 @@ function open() {
 test("no more calls than the limit are in flight at once", () => {
   const { window, fill } = open();
   fill();
-  expect(window.inFlight()).toBe(limits.callsFirst);
+  expect(window.inFlight()).toBe(limits.callsInitial);
   window.end(0, "answered");
   expect(window.hasCapacity()).toBe(true);
 });
@@ -46,13 +46,13 @@ test("one short wait in an interval shows that there is no standing queue", () =
   window.end(4, "answered");
   clock.nowMs = 200;
   window.end(0, "answered");
-  expect(window.allowed()).toBe(limits.callsFirst);
+  expect(window.allowed()).toBe(limits.callsInitial);
 });
 
 test("waiting for a lost leader does not lower the limit, and does not hide a queue", () => {
   const { clock, window, call } = open();
   call(60, "leaderless");
-  expect(window.allowed()).toBe(limits.callsFirst);
+  expect(window.allowed()).toBe(limits.callsInitial);
   for (const _ of [1, 2]) window.start();
   window.end(clock.nowMs, "leaderless");
   clock.nowMs += 60;
@@ -88,8 +88,8 @@ test("the limit rises again only while calls are refused without a standing queu
 test("an interval without completed calls leaves the limit unchanged", () => {
   const { clock, window } = open();
   clock.nowMs = 1_000;
-  expect(window.allowed()).toBe(limits.callsFirst);
+  expect(window.allowed()).toBe(limits.callsInitial);
   window.start();
   window.end(999, "answered");
-  expect(window.allowed()).toBe(limits.callsFirst);
+  expect(window.allowed()).toBe(limits.callsInitial);
 });

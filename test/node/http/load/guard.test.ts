@@ -8,7 +8,7 @@ import { commandBytesMax } from "../../../../node/src/stateMachine/limits.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 
 /** Every wait is too long, and every call is an interval of its own. So each call that counts narrows the window. */
-const limits = { callsMin: 1, callsFirst: 10, callsMax: 10, targetMs: -1, intervalMs: 0 };
+const limits = { callsMin: 1, callsInitial: 10, callsMax: 10, targetMs: -1, intervalMs: 0 };
 const request = { service: "any", command: "", idempotencyKey: null, caller: null };
 
 async function allowedAfter(fault: CallFault): Promise<number> {
@@ -23,7 +23,7 @@ async function allowedAfter(fault: CallFault): Promise<number> {
 test.each<[CallFault]>([[{ code: "leader.lost" }], [{ code: "leader.unknown" }]])(
   "a call that fails because there is no leader does not lower the limit: $code",
   async (fault) => {
-    expect(await allowedAfter(fault)).toBe(limits.callsFirst);
+    expect(await allowedAfter(fault)).toBe(limits.callsInitial);
   },
 );
 
@@ -35,7 +35,7 @@ test.each<[CallFault]>([
 });
 
 test.each([
-  [true, limits.callsFirst],
+  [true, limits.callsInitial],
   [false, 8],
 ])("a slow success lowers the limit unless there was an election: %s", async (was, allowed) => {
   const slow: Partial<NodeApi> = {

@@ -94,7 +94,7 @@ test("all connections are read again once nothing has been refused for a while",
 });
 
 test("fewer connections are read at a time when calls are slow, and more when they are fast", async () => {
-  const limits = { readingMin: 2, readingMax: 8, turnMs: never, calmMs: never };
+  const limits = { readingMin: 2, readingMax: 8, turnMs: never, cooldownMs: never };
   const read = async (callsMs: number, turnsTaken: number) => {
     const turns = createSocketRotation({ ...limits, callsMs });
     const clients = sockets(20);

@@ -44,7 +44,7 @@ function newService() {
 
 async function serve(given: Partial<LiveLimits>, live = newService().live) {
   const { count, counted } = recordingCount();
-  const limits = { streamsMax: 8, missedMax: 3, everyMs: neverMs, lookMs: 5, ...given };
+  const limits = { streamsMax: 8, missedMax: 3, everyMs: neverMs, pollIntervalMs: 5, ...given };
   const stream = serveLive({ live }, count, limits);
   const server = createServer({ shouldUpgradeCallback: isLiveStreamRequest });
   server.on("upgrade", stream.accept);

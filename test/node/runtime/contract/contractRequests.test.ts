@@ -50,7 +50,7 @@ const by = (member: MemberId, of = checkpoint) => `${member} over ${of.logRoot}`
 const signed = (member: MemberId, signature = by(member)) => ({ member, signature });
 
 /** Carries out one request, and returns what reached the chain, as `call argument`. */
-async function carryOut(
+async function submit(
   request: ContractRequest,
   changes: Partial<ContractView> = {},
   failure?: Error,
@@ -76,7 +76,7 @@ async function carryOut(
     log,
     count: counts.count,
   });
-  contractRequester.carryOut(request, { ...view, ...changes });
+  contractRequester.submit(request, { ...view, ...changes });
   await contractRequester.idle();
   const warnings = lines.filter(({ level }) => level === "warn");
   return { sent, warnings: warnings.map(({ fields }) => fields), counted: counts.counted };
@@ -89,7 +89,7 @@ test.each([
   { error: "NotLeader()", outcome: "failed", warnings: 1 },
 ])("a request that $error refuses is $outcome", async ({ error, outcome, warnings }) => {
   const handOver: ContractRequest = { kind: "hand-over", mandate: mandate(5), successor: b };
-  const told = await carryOut(handOver, {}, reverted("handOver", error));
+  const told = await submit(handOver, {}, reverted("handOver", error));
   expect(told.warnings).toHaveLength(warnings);
   expect(told.counted).toContainEqual(["contract_requests_total", { kind: "hand-over", outcome }]);
 });
@@ -117,7 +117,7 @@ const failure = (kind: ContractRequest["kind"], reason: string) => ({
 
 test("a pending node is admitted by its slot", async () => {
   const caughtUp = bootKey("0d".repeat(32));
-  const { sent } = await carryOut({
+  const { sent } = await submit({
     kind: "admit",
     mandate: mandate(5),
     member: d,
@@ -130,13 +130,13 @@ test.each([
   { who: "a member", member: c, slot: 9 },
   { who: "who waits to become one", member: d, slot: 8 },
 ])("a removal of $who names its slot", async ({ member, slot }) => {
-  const { sent } = await carryOut({ kind: "remove", mandate: mandate(5), member });
+  const { sent } = await submit({ kind: "remove", mandate: mandate(5), member });
   expect(sent).toEqual([["remove", { mandate: 5, slot }]]);
 });
 
 test("an unlisted wallet is not removed, and a member is not admitted twice", async () => {
   const stranger = memberId(`0x${"e5".repeat(20)}`);
-  const removal = await carryOut({ kind: "remove", mandate: mandate(5), member: stranger });
+  const removal = await submit({ kind: "remove", mandate: mandate(5), member: stranger });
   expect(removal).toMatchObject({
     sent: [],
     warnings: [failure("remove", `member ${stranger} is not pending in mandate 5`)],
@@ -147,7 +147,7 @@ test("an unlisted wallet is not removed, and a member is not admitted twice", as
     member: a,
     bootKey: bootKey("0b".repeat(32)),
   };
-  const admission = await carryOut(again as ContractRequest);
+  const admission = await submit(again as ContractRequest);
   expect(admission).toMatchObject({
     sent: [],
     warnings: [failure("admit", `member ${a} is not pending in mandate 5`)],
@@ -161,7 +161,7 @@ test("a quorum's removal votes are sent to the chain by slot", async () => {
     member: c,
     deadline: 600,
   } as const;
-  const { sent } = await carryOut({ ...against, signatures: [signed(b, "0xb"), signed(a, "0xa")] });
+  const { sent } = await submit({ ...against, signatures: [signed(b, "0xb"), signed(a, "0xa")] });
   const signatures = [
     { slot: 7, signature: "0xb" },
     { slot: 3, signature: "0xa" },
@@ -170,7 +170,7 @@ test("a quorum's removal votes are sent to the chain by slot", async () => {
 });
 
 test("a certificate goes to the chain with each signature at its member's slot", async () => {
-  const { sent } = await carryOut(anchor([signed(c), signed(a)]));
+  const { sent } = await submit(anchor([signed(c), signed(a)]));
   const signatures = [
     { slot: 9, signature: by(c) },
     { slot: 3, signature: by(a) },
@@ -185,7 +185,7 @@ test.each([
   ["a stranger's", signed(d), {}],
   ["a revoked member's", signed(c), { revoked: [c] }],
 ])("%s is left out of a certificate, which still holds a quorum", async (_, wrong, changes) => {
-  const { sent, warnings } = await carryOut(anchor([wrong, signed(a), signed(b)]), changes);
+  const { sent, warnings } = await submit(anchor([wrong, signed(a), signed(b)]), changes);
   const signatures = [
     { slot: 3, signature: by(a) },
     { slot: 7, signature: by(b) },
@@ -197,19 +197,19 @@ test.each([
 });
 
 test("a certificate without a quorum of valid signatures is not sent, and the invalid signers are logged", async () => {
-  const { sent, warnings } = await carryOut(anchor([signed(a), signed(b, "0x"), signed(c, by(a))]));
+  const { sent, warnings } = await submit(anchor([signed(a), signed(b, "0x"), signed(c, by(a))]));
   const reason = `the certificate of index 12 lacks a quorum, the signatures for ${b}, ${c} left out`;
   expect({ sent, warnings }).toMatchObject({ sent: [], warnings: [failure("anchor", reason)] });
 });
 
 test("one member's signature, given twice, is not a quorum", async () => {
-  const { sent, warnings } = await carryOut(anchor([signed(a), signed(a)]));
+  const { sent, warnings } = await submit(anchor([signed(a), signed(a)]));
   const reason = "the certificate of index 12 lacks a quorum";
   expect({ sent, warnings }).toMatchObject({ sent: [], warnings: [failure("anchor", reason)] });
 });
 
 test("evidence goes to the chain as the member signed it", async () => {
-  const { sent } = await carryOut(report(by(b), by(b, otherRoot)));
+  const { sent } = await submit(report(by(b), by(b, otherRoot)));
   const evidence = [
     { checkpoint, signature: by(b) },
     { checkpoint: otherRoot, signature: by(b, otherRoot) },
@@ -218,13 +218,13 @@ test("evidence goes to the chain as the member signed it", async () => {
 });
 
 test("evidence that the accused member did not sign is not sent", async () => {
-  const byOther = await carryOut(report(by(b), by(a, otherRoot)));
+  const byOther = await submit(report(by(b), by(a, otherRoot)));
   const what = `the evidence of index 12 against ${b} is signed by`;
   expect(byOther).toMatchObject({
     sent: [],
     warnings: [failure("report-equivocation", `${what} ${a}`)],
   });
-  const byNobody = await carryOut(report(by(b, otherRoot), by(b, otherRoot)));
+  const byNobody = await submit(report(by(b, otherRoot), by(b, otherRoot)));
   expect(byNobody).toMatchObject({
     sent: [],
     warnings: [failure("report-equivocation", `${what} nobody`)],

@@ -9,7 +9,7 @@ import { chainViewOf } from "../../../support/chainViews.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
 const { log } = recordingLog();
-const names = { ofToken: (tokenId: bigint) => `node${tokenId}` };
+const names = { forToken: (tokenId: bigint) => `node${tokenId}` };
 
 const viewAt = (mandate: number, number: bigint): ChainView =>
   ({ view: { mandate }, members: [], block: { number } }) as unknown as ChainView;

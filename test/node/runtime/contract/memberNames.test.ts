@@ -12,14 +12,14 @@ test.each([
 ])("token 2 minted as %j is called %j", (minted, name) => {
   const names = createMemberNames();
   names.add(2n, minted);
-  expect(names.ofToken(2n)).toBe(name);
+  expect(names.forToken(2n)).toBe(name);
 });
 
 test("a token without a known name is called by its id, and a non-member by its wallet", () => {
   const names = createMemberNames();
   names.onView(chainViewOf({ tokens: [1, 2] }));
-  expect(names.ofWallet(walletOf(2))).toBe("token-2");
-  expect(names.ofWallet(walletOf(9))).toBe(walletOf(9));
+  expect(names.forWallet(walletOf(2))).toBe("token-2");
+  expect(names.forWallet(walletOf(9))).toBe(walletOf(9));
 });
 
 test("a name that two members share belongs to the older token until that one leaves", () => {
@@ -27,9 +27,9 @@ test("a name that two members share belongs to the older token until that one le
   names.add(2n, "node2");
   names.add(4n, "node2");
   names.onView(chainViewOf({ tokens: [1, 2, 4] }));
-  expect([names.ofToken(2n), names.ofToken(4n)]).toEqual(["node2", "token-4"]);
+  expect([names.forToken(2n), names.forToken(4n)]).toEqual(["node2", "token-4"]);
   names.onView(chainViewOf({ tokens: [1, 4] }));
-  expect(names.ofToken(4n)).toBe("node2");
+  expect(names.forToken(4n)).toBe("node2");
 });
 
 test("a member that has left keeps its name", () => {
@@ -37,5 +37,5 @@ test("a member that has left keeps its name", () => {
   names.add(2n, "node2");
   names.onView(chainViewOf({ tokens: [1, 2] }));
   names.onView(chainViewOf({ tokens: [1] }));
-  expect(names.ofWallet(walletOf(2))).toBe("node2");
+  expect(names.forWallet(walletOf(2))).toBe("node2");
 });

@@ -41,7 +41,7 @@ test("each name is looked up once, also an empty one", async () => {
   await show([1, 2, 3], hourMs);
   await show([1, 2, 3], hourMs);
   expect(searches).toEqual([[1n, 2n], [3n]]);
-  expect([1n, 2n, 3n].map(names.ofToken)).toEqual(["node1", "token-2", "node3"]);
+  expect([1n, 2n, 3n].map(names.forToken)).toEqual(["node1", "token-2", "node3"]);
 });
 
 test("a lookup that keeps failing pauses between attempts, gives up after five, and logs why", async () => {

@@ -9,7 +9,7 @@ import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
 import {
   createServiceHost,
-  serviceAtWork,
+  getCurrentService,
 } from "../../../../node/src/runtime/hosting/serviceHost.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
@@ -78,7 +78,7 @@ test("a command terminated at any point writes nothing, and later commands still
   }
   expect(finish(leader.capture())).toEqual(finish(follower.capture()));
   expect(leader.store().data.keyCount).toBe(40);
-  expect(serviceAtWork()).toBeUndefined();
+  expect(getCurrentService()).toBeUndefined();
 });
 
 test("a full store is not logged or counted as a failure of the service", () => {

@@ -53,7 +53,7 @@ test("fewer violations dominate, and the first kind of violation counts most", (
 });
 
 const point = fc.record({
-  failings: fc.tuple(fc.nat(1)),
+  violations: fc.tuple(fc.nat(1)),
   merits: fc.tuple(fc.nat(9), fc.nat(9), fc.nat(9)),
 });
 const points = fc.array(point, { minLength: 1, maxLength: 30 });

@@ -82,10 +82,10 @@ test("the wait for finality uses block numbers if the endpoint lacks old states,
     result: "doubtful",
     found: expect.stringContaining("rpc 1 cannot tell"),
   });
-  const impatient = { tell: () => undefined, timeoutMs: 0 };
+  const impatient = { log: () => undefined, timeoutMs: 0 };
   expect(await awaitFinality(forgetful, app, impatient)).toMatch(/not final: the final block is/);
   const waiting = Promise.withResolvers<string>();
-  const waited = awaitFinality(forgetful, app, { tell: waiting.resolve });
+  const waited = awaitFinality(forgetful, app, { log: waiting.resolve });
   await waiting.promise;
   await finalize();
   expect(await waited).toBeNull();

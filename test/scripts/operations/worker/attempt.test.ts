@@ -30,7 +30,7 @@ test("a job reports its progress, and stops at its deadline even if no member re
     stop: async () => stopped.resolve({ exitCode: null, output: "" }),
   };
   const { ended } = startAttempt("c1", {
-    market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    market: { signedCall: speak, address: "0x1", contract: "0x2" } as unknown as Market,
     content: { fetch: () => expect.unreachable(), keep: () => expect.unreachable() },
     programs: { wasm: { start: async () => running } },
     say: (sentence) => said.push(sentence),
@@ -64,7 +64,7 @@ async function failure({ reward, exitCode, ...options }: Failing) {
   const keep = () => Promise.reject(new Error("no room for the answer"));
   const { ended } = startAttempt("c1", {
     ...options,
-    market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    market: { signedCall: speak, address: "0x1", contract: "0x2" } as unknown as Market,
     content: { fetch: () => expect.unreachable(), keep },
     programs: { wasm: { start } },
     say: (sentence) => said.push(sentence),
@@ -112,7 +112,7 @@ async function success(reward: string, options: { readonly shareOutput?: true } 
   }
   const { ended } = startAttempt("c1", {
     ...options,
-    market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    market: { signedCall: speak, address: "0x1", contract: "0x2" } as unknown as Market,
     content: { fetch: () => expect.unreachable(), keep: async () => "cid" },
     programs: { wasm: { start } },
     say: () => undefined,

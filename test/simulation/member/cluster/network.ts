@@ -195,7 +195,7 @@ function createPeers(endpoint: Endpoint, send: (channel: Channel, frame: Frame) 
       refusals: {},
     }),
     drop: () => undefined,
-    cameRound: () => undefined,
+    markAlive: () => undefined,
     otherVersion: () => null,
     close: async () => undefined,
   };

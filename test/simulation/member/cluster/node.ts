@@ -114,15 +114,15 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     signCheckpoint: (checkpoint) => sign(boot.member, checkpoint),
     recoverCheckpointSigner: recoverSigner,
     refreshView: () => watch.refresh(),
-    hurryView: () => watch.hurry(),
+    pollViewFaster: () => watch.hurry(),
     sha256: sha256Bytes,
     makeSalt: () => toBytes(randomBytes(16).toString("latin1")),
     rootPassword: null,
     services: [],
     aliases: [],
-    answerMember: notModelled,
+    handleMemberRequest: notModelled,
     url: "",
-    secretOf: async () => "5e".repeat(32),
+    deriveSecret: async () => "5e".repeat(32),
     shareWallet() {
       throw new Error("the simulation has no wallets");
     },

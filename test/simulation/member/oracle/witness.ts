@@ -43,10 +43,10 @@ export function createWitness(onCommit: (committed: Committed) => void): (member
   }
 
   return ({ replicated }) => {
-    const { carryOut, commit } = replicated;
-    const observed: Pick<typeof replicated, "carryOut" | "commit"> = {
-      carryOut(requests, replica, ...rest) {
-        const proposal = carryOut(requests, replica, ...rest);
+    const { executeBatch, commit } = replicated;
+    const observed: Pick<typeof replicated, "executeBatch" | "commit"> = {
+      executeBatch(requests, replica, ...rest) {
+        const proposal = executeBatch(requests, replica, ...rest);
         if (replica.leadership?.stage !== "active") return proposal;
         for (const [at, { ticket }] of proposal.commands.entries()) {
           const given = requests.commands.find((each) => each.ticket === ticket)?.payload ?? null;
