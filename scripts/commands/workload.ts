@@ -78,7 +78,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { role, remove } = options;
   if ((role === undefined) === !remove) throw new UsageError("expected --role or --remove");
   const isRpcGiven = parsed.getOptionValueSource("rpc") === "cli";
-  const { contract, rpc, isLocal } = await placeOf(options, isRpcGiven);
+  const { contract, rpc, isLocal } = await resolveContract(options, isRpcGiven);
   const user = parsed.processedArgs[0] as string;
   const price = 2n * (await viemAt(rpc).getGasPrice());
   const owner = await readOwner(rpc, contract);
@@ -100,7 +100,10 @@ type ContractTarget = {
  * @param isRpcGiven whether --rpc is on the command line; ETH_RPC_URL alone does not select a remote cluster
  * @throws UsageError
  */
-async function placeOf(options: ParsedOptions, isRpcGiven: boolean): Promise<ContractTarget> {
+async function resolveContract(
+  options: ParsedOptions,
+  isRpcGiven: boolean,
+): Promise<ContractTarget> {
   const { dataDir, compose } = options;
   const isLocal = options.contract === undefined;
   if (isLocal && isRpcGiven) throw new UsageError("--rpc: expected --contract as well");

@@ -1,7 +1,7 @@
 /** A cluster that was started for faults, and its own evidence of the run. */
 import { reasonOf } from "../lib/failure.ts";
 import type { DiskConditions } from "./diskFaults/conditions.ts";
-import type { Breakable } from "./faultInjector.ts";
+import type { FaultInjector } from "./faultInjector.ts";
 
 /**
  * Capabilities that some clusters lack. `shaping` covers all faults of links between nodes, except a two-way partition.
@@ -32,7 +32,7 @@ export type ClusterUnderTestOptions = {
 };
 
 export type ClusterUnderTest = {
-  readonly cluster: Breakable;
+  readonly cluster: FaultInjector;
   /** node1 is the first. */
   readonly nodes: readonly NodeUnderTest[];
   /** The capabilities that this cluster lacks, each with a readable reason. */

@@ -14,7 +14,7 @@ import type { EnvironmentFaultRequest } from "../local/control/messages.ts";
 import { nodeName } from "../target/addresses.ts";
 import type { Observation } from "./observation.ts";
 
-export type Breakable = {
+export type FaultInjector = {
   observe(): Promise<Observation>;
   /** Addresses of the contracts, by their names. @throws ChangeError if there are none yet */
   contracts(): Promise<Contracts>;
@@ -24,9 +24,9 @@ export type Breakable = {
   readonly chain: ChainFaults;
   readonly agents: AgentFaults;
   /** Breaks the links, RPC endpoints and clocks of nodes. */
-  pull(request: EnvironmentFaultRequest): Promise<void>;
+  applyFault(request: EnvironmentFaultRequest): Promise<void>;
   /** Undoes everything that `applyFault` did. */
-  releaseLevers(): Promise<void>;
+  clearFaults(): Promise<void>;
   /** The leader itself calls the contract. */
   handOver(leader: number, successor: number): Promise<void>;
 };
@@ -90,7 +90,7 @@ export type AgentFaults = {
 
 /** Pauses a running node during `work`, so that a copy of its disk is consistent. */
 export async function whilePaused(
-  { nodes }: Pick<Breakable, "nodes">,
+  { nodes }: Pick<FaultInjector, "nodes">,
   number: number,
   work: () => Promise<void>,
 ): Promise<void> {

@@ -15,7 +15,7 @@ const ticksPerSecond = 100;
 const kibPerMib = 1_024;
 
 /** `null` if the process does not run, or there is no /proc. */
-export function usageOf(member: { pid(): number | null }): Usage | null {
+export function readProcessUsage(member: { pid(): number | null }): Usage | null {
   const pid = member.pid();
   if (pid === null) return null;
   try {

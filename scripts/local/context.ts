@@ -19,10 +19,10 @@ import { portsInUse, portsOf, requireFree } from "../target/ports.ts";
 import { type ClusterRecord, nodeNumbers, readRecord, writeRecord } from "../target/record.ts";
 import { repairChainState } from "./chain/chainState.ts";
 import type { FaultInjection } from "./control/injectors.ts";
-import { planCluster, requireStopped, type Wishes } from "./plan.ts";
+import { type ClusterSettings, planCluster, requireStopped } from "./plan.ts";
 import { findPrograms, type Programs } from "./programs.ts";
 
-export type ClusterOptions = Wishes & {
+export type ClusterOptions = ClusterSettings & {
   readonly dataDir: string;
   /** Empties the data directory first. */
   readonly fresh?: boolean;

@@ -8,7 +8,7 @@ import type { ClusterRecord, RecordedNode } from "../target/record.ts";
 import { stopCommand } from "../target/runningCluster.ts";
 
 /** The user's options; `undefined` takes the value of the data directory, or else the default. */
-export type Wishes = {
+export type ClusterSettings = {
   readonly nodeCount?: number | undefined;
   readonly basePort?: number | undefined;
   readonly tls?: boolean | undefined;
@@ -27,7 +27,7 @@ export const defaults = {
 
 /** The record to start from. Nothing may run on the data directory. */
 export function planCluster(
-  options: Wishes,
+  options: ClusterSettings,
   existing: ClusterRecord | null,
   layout: Layout,
 ): Omit<ClusterRecord, "socketDir"> {
@@ -77,7 +77,11 @@ export function requireStopped(existing: ClusterRecord | null, layout: Layout): 
 }
 
 /** Members are on the chain: a start does not change them. They report new addresses themselves. */
-function requireSame(existing: ClusterRecord, { nodeCount }: Wishes, layout: Layout): void {
+function requireSame(
+  existing: ClusterRecord,
+  { nodeCount }: ClusterSettings,
+  layout: Layout,
+): void {
   const count = existing.nodes.length;
   if (nodeCount === undefined || nodeCount === count) return;
   const names = existing.nodes.map(({ number }) => nodeName(number)).join(", ");

@@ -194,14 +194,14 @@ test("the console distinguishes a partitioned member from a cluster without a le
   const follower = followerOf(await leader());
   const page = await open(follower);
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
-  await levers.levers.pull({ kind: "partition", numbers: [follower + 1], oneWay: false });
+  await levers.levers.applyFault({ kind: "partition", numbers: [follower + 1], oneWay: false });
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/^This node is cut off/);
   const channels = page.getByRole("table", { name: "Round trips between the members" });
   const cutOff = channels.getByRole("cell", { name: /^cut off .*(now|ago)$/ });
   // Both directions between it and each of the others.
   await expect.poll(() => cutOff.count(), patience).toBe(4);
   expect(await page.locator(".ring .cut").count()).toBe(2);
-  await levers.levers.releaseLevers();
+  await levers.levers.clearFaults();
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await expect.poll(() => channels.getByRole("cell", { name: / ms$/ }).count(), patience).toBe(6);
 });

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { closedLoop, openLoop, probe } from "../../scripts/lab/bench/load/workers.ts";
-import { usageOf } from "../../scripts/lib/usage.ts";
+import { readProcessUsage } from "../../scripts/lib/usage.ts";
 import type { ClusterNode } from "../../scripts/local/clusterType.ts";
 import { type Counter, getJson, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
@@ -76,7 +76,7 @@ function watch() {
     const metrics = await (await fetch(`${node.url}/metrics`)).text();
     const read = (name: string) =>
       Number(new RegExp(`^dstack_cluster_${name} (\\d+)$`, "m").exec(metrics)?.[1]);
-    most.rssMiB = Math.max(most.rssMiB, Math.round(usageOf(node)?.rssMiB ?? 0));
+    most.rssMiB = Math.max(most.rssMiB, Math.round(readProcessUsage(node)?.rssMiB ?? 0));
     most.callsWaiting = Math.max(most.callsWaiting, read("calls_waiting"));
     most.writesUnderWay = Math.max(most.writesUnderWay, read("writes_under_way"));
   }

@@ -28,8 +28,8 @@ test("a partitioned member shows as disconnected, with the age of its last messa
     return [other, cut].map((url) => peers.find(({ endpoint }) => endpoint === url));
   };
   await expect.poll(channels, patience).toMatchObject([up, up]);
-  await levers.levers.pull({ kind: "partition", numbers: [3], oneWay: false });
+  await levers.levers.applyFault({ kind: "partition", numbers: [3], oneWay: false });
   await expect.poll(channels, patience).toMatchObject([up, gone]);
-  await levers.levers.releaseLevers();
+  await levers.levers.clearFaults();
   await expect.poll(channels, patience).toMatchObject([up, up]);
 });

@@ -39,10 +39,10 @@ const serving = () => Promise.all(subject.nodes.map(({ url }) => serves(url)));
 const allServe = () => expect.poll(serving, slow).toEqual([true, true, true]);
 
 test("only the partitioned node stops serving, and it stays reachable for clients", async () => {
-  await subject.cluster.pull({ kind: "partition", numbers: [2], oneWay: false });
+  await subject.cluster.applyFault({ kind: "partition", numbers: [2], oneWay: false });
   await expect.poll(serving, slow).toEqual([true, false, true]);
   expect((await fetch(`${subject.nodes[1]?.url}/status`)).ok).toBe(true);
-  await subject.cluster.releaseLevers();
+  await subject.cluster.clearFaults();
   await allServe();
 });
 
@@ -91,11 +91,11 @@ test("a node without its guest agent does not come back, until the agent does", 
 });
 
 test("a node's wall clock shifts by the given offset", async () => {
-  await subject.cluster.pull({ kind: "clock", numbers: [1], offMs: hourMs });
+  await subject.cluster.applyFault({ kind: "clock", numbers: [1], offMs: hourMs });
   await subject.cluster.nodes.kill(1);
   await subject.cluster.nodes.start(1);
   await expect.poll(() => lastStartMs("node1"), slow).toBeGreaterThan(Date.now() + hourMs / 2);
-  await subject.cluster.releaseLevers();
+  await subject.cluster.clearFaults();
   await allServe();
 });
 
@@ -118,10 +118,10 @@ test("a node reports a full disk, and serves again afterwards", async () => {
 
 test("only the node whose RPC endpoint is unreachable has a stale view of the chain", async (context) => {
   context.skip(subject.unsupported.has("rpc"), subject.unsupported.get("rpc"));
-  await subject.cluster.pull({ kind: "rpc", numbers: [1], behaviour: "away" });
+  await subject.cluster.applyFault({ kind: "rpc", numbers: [1], behaviour: "away" });
   await expect.poll(() => chainAgeMs(0), slow).toBeGreaterThan(tooOldMs);
   expect(await chainAgeMs(1)).toBeLessThan(tooOldMs);
-  await subject.cluster.releaseLevers();
+  await subject.cluster.clearFaults();
   await expect.poll(() => chainAgeMs(0), slow).toBeLessThan(tooOldMs);
 });
 

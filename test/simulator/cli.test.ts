@@ -91,7 +91,7 @@ test.each([
   [["--device", ""], "Expected 1 to 64 printable ASCII characters"],
   [["--boot-log", "/nowhere"], "Expected a file with the events of registers 0 to 2"],
   [["--fault", "gremlin"], "Expected one of wrong-report-data, debug, "],
-  [["--fault", "out-of-date"], "nowhere seen without --pccs-port"],
+  [["--fault", "out-of-date"], "has no effect without --pccs-port"],
   [["--fault-control"], "controls nothing without --pccs-port"],
   [["--pccs-port", "0"], "Expected a whole number from 1 to 65535"],
   [["--unknown"], "unknown option"],

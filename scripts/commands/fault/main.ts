@@ -1,6 +1,6 @@
 /** `fault`: causes one fault, and shows how the cluster reacts. */
 
-import type { Breakable } from "../../lab/faultInjector.ts";
+import type { FaultInjector } from "../../lab/faultInjector.ts";
 import type { FaultAction } from "../../lab/faults/action.ts";
 import { collectElection, formatStep, watchForNewLeader } from "../../lab/faults/election.ts";
 import { executeFault } from "../../lab/faults/executeFault.ts";
@@ -75,7 +75,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 type Goal = {
   readonly action: FaultAction;
   readonly expected: ExpectedState;
-  readonly cluster: Breakable;
+  readonly cluster: FaultInjector;
 };
 
 async function findMissing(

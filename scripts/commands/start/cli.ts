@@ -3,10 +3,10 @@ import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
 import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
-import type { Wishes } from "../../local/plan.ts";
+import type { ClusterSettings } from "../../local/plan.ts";
 import { basePortMax, nodeCountMax } from "../../target/ports.ts";
 
-export type StartOptions = Wishes & {
+export type StartOptions = ClusterSettings & {
   readonly dataDir: string;
   readonly fresh: boolean;
   readonly detach: boolean;
@@ -18,7 +18,7 @@ export type StartOptions = Wishes & {
   readonly inBackground: boolean;
 };
 
-type ParsedOptions = Omit<StartOptions, keyof Wishes> & {
+type ParsedOptions = Omit<StartOptions, keyof ClusterSettings> & {
   readonly nodes?: number;
   readonly basePort?: number;
   readonly tls?: boolean;

@@ -95,7 +95,7 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
   const { ANVIL: anvil, DOCKER_SOCKET: dockerSocket } = process.env;
   let faultInjection: FaultInjectionHandle | null = null;
   try {
-    faultInjection = options.faults ? await leversFor(options, report) : null;
+    faultInjection = options.faults ? await loadFaultInjection(options, report) : null;
     const adapted = { ...options, ...faultInjection, anvil, dockerSocket, report };
     const cluster = await startCluster(adapted, requested);
     report(`serving    all ${cluster.positions().length} of them`);
@@ -104,7 +104,13 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
     const rpc = createRpcEndpoint(cluster.rpcUrl, 0, requestTimeoutMs);
     const contracts = await findContracts(rpc, cluster.deployment.contract);
     const identities = await fetchIdentities([firstNodeUrl(cluster)]);
-    const details = { owner, ending, contracts, identities, asksWho: await requiresToken(cluster) };
+    const details = {
+      owner,
+      ending,
+      contracts,
+      identities,
+      requiresToken: await requiresToken(cluster),
+    };
     const document = { ...toDocument(cluster, contracts), owner };
     await serving({ document, text: formatOverview(cluster, details) });
     const clock = advanceClockForJobs(cluster, rpc);
@@ -162,12 +168,12 @@ function firstNodeUrl({ nodes, positions }: Cluster): string {
 }
 
 /** Loaded only when it is needed. */
-async function leversFor(
+async function loadFaultInjection(
   { dataDir }: StartOptions,
   report: (line: string) => void,
 ): Promise<FaultInjectionHandle> {
-  const { openLevers: openFaultInjection } = await import("../../local/network/faultInjection.ts");
-  return openLevers(layoutOf(dataDir), report);
+  const { openFaultInjection } = await import("../../local/network/faultInjection.ts");
+  return openFaultInjection(layoutOf(dataDir), report);
 }
 
 /**

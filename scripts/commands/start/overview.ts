@@ -21,7 +21,7 @@ export type OverviewDetails = {
 
 export function formatOverview(
   cluster: Cluster,
-  { owner, ending, contracts, requiresToken: asksWho, identities }: OverviewDetails,
+  { owner, ending, contracts, requiresToken, identities }: OverviewDetails,
 ): string {
   const { rpcUrl, deployment, layout } = cluster;
   const { SERVICES: services = "" } = process.env;
@@ -60,7 +60,7 @@ export function formatOverview(
     "Try:",
     ...exampleCommands(
       nodes.map(({ url }) => url),
-      asksWho,
+      requiresToken,
     ).map((line) => `  ${line}`),
     ...pinningHint(cluster).map((line) => `  ${line}`),
     "",
@@ -93,16 +93,16 @@ function currentNodes(cluster: Cluster): readonly ClusterNode[] {
   return cluster.nodes.filter((_, position) => present.has(position));
 }
 
-function exampleCommands(urls: readonly string[], asksWho: boolean): readonly string[] {
+function exampleCommands(urls: readonly string[], requiresToken: boolean): readonly string[] {
   const at = (position: number) => urls[position % urls.length];
   const curl = urls.some(isSecure) ? "curl -k" : "curl";
-  const authHeader = asksWho ? ' -H "Authorization: $token"' : "";
+  const authHeader = requiresToken ? ' -H "Authorization: $token"' : "";
   const signIn = [
     `token=$(${curl} -s ${at(0)}/v3/auth/authenticate -d '{"name": "root", "password": "…"}' |`,
     "  node -p 'JSON.parse(fs.readFileSync(0)).token')   # good for an hour",
   ];
   return [
-    ...(asksWho ? signIn : []),
+    ...(requiresToken ? signIn : []),
     `${curl} -X POST ${at(0)}/increment${authHeader}`,
     `${curl} '${at(1)}/counter?consistency=linearizable'${authHeader}`,
     `${curl} ${at(2)}/status`,

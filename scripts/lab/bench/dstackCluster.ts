@@ -36,7 +36,7 @@ export type DstackClusterOptions = {
 
 export async function startDstackCluster(
   dataDir: string,
-  { inPath, tls, adaptNode = (_, command) => command, report = complain }: DstackClusterOptions,
+  { inPath, tls, adaptNode = (_, command) => command, report = printError }: DstackClusterOptions,
 ): Promise<GrowingSubject> {
   const basePort = await findBasePort(nodeCount);
   const network = inPath ? await openNetwork(dataDir, basePort) : null;

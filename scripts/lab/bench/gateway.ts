@@ -20,9 +20,10 @@ export function createClientRequests(urls: readonly string[]) {
     write: (position: number) => toTarget(urlAt(position), "kv/put", { key, value: key }),
     localRead: (position: number) =>
       toTarget(urlAt(position), "kv/range", { key, serializable: true }),
-    writtenAt: (acknowledgement: unknown) =>
+    writePosition: (acknowledgement: unknown) =>
       Number(putSchema.parse(acknowledgement).header.revision),
-    shownAt: (response: unknown) => Number(rangeSchema.parse(response).kvs[0]?.mod_revision ?? 0),
+    visiblePosition: (response: unknown) =>
+      Number(rangeSchema.parse(response).kvs[0]?.mod_revision ?? 0),
   };
 }
 

@@ -2,7 +2,7 @@
 
 import { percentile } from "../../lib/percentile.ts";
 import { complain } from "../../lib/terminal.ts";
-import { type Usage, usageOf } from "../../lib/usage.ts";
+import { readProcessUsage, type Usage } from "../../lib/usage.ts";
 import type { ClosedLoopResult } from "./load/closedLoop.ts";
 import type { Workload } from "./load/etcd/workloads.ts";
 import { etcdLoad } from "./load/workers.ts";
@@ -74,7 +74,7 @@ export async function measure(subject: BenchSystem, step: Step): Promise<Measure
 
 /** The usage of each member, in their order; null for one that does not run. */
 export function readUsages({ members }: BenchSystem): readonly (Usage | null)[] {
-  return members.map(usageOf);
+  return members.map(readProcessUsage);
 }
 
 /** Combines several runs of a load: the sum of failures, the highest maximum, else medians. */

@@ -13,10 +13,10 @@ const restoreSocketsScript =
 
 export type AgentsOptions = {
   readonly inspect: () => Promise<ClusterContainers>;
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
-export function containerAgents({ inspect, say: log }: AgentsOptions): AgentFaults {
+export function containerAgents({ inspect, log }: AgentsOptions): AgentFaults {
   return {
     async stop() {
       await kill((await inspect()).simulator.name);

@@ -14,15 +14,10 @@ export type ChainOptions = {
   readonly container: string;
   readonly rpc: Endpoint;
   readonly getContract: () => Promise<string>;
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
-export function containerChain({
-  container,
-  rpc,
-  getContract,
-  say: log,
-}: ChainOptions): ChainFaults {
+export function containerChain({ container, rpc, getContract, log }: ChainOptions): ChainFaults {
   return {
     ...createBlockControls(rpc, getContract),
     async stop() {

@@ -34,11 +34,11 @@ export type ClonesOptions = {
   readonly meshes: readonly Mesh[];
   /** Called for a clone that has ended, before its container is removed. */
   readonly onEnded: (clone: NodeContainer) => Promise<void>;
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
 export function containerClones(options: ClonesOptions): CloneFaults {
-  const { project, inspect, back: chainNetwork, meshes, onEnded, say: log } = options;
+  const { project, inspect, back: chainNetwork, meshes, onEnded, log } = options;
   const containerName = (number: number) => `${project}-${cloneName(number)}`;
 
   async function remove(clone: NodeContainer): Promise<void> {

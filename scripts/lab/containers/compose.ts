@@ -11,8 +11,8 @@ import {
   type NodeContainer,
 } from "../../target/docker/parts.ts";
 import {
-  type Breakable,
   type DiskFaults,
+  type FaultInjector,
   type NodeFaults,
   noSavedDiskError,
 } from "../faultInjector.ts";
@@ -33,7 +33,7 @@ export async function openCompose(
   project: string,
   log: Log,
   extras: FaultExtensions | null = null,
-): Promise<Breakable> {
+): Promise<FaultInjector> {
   const parts = await findContainers(project);
   const inspect = () => findContainers(project);
   const { networkName: networkOf } = openProject({ name: project });
@@ -52,7 +52,7 @@ export async function openCompose(
     inspect,
     meshes,
     extras,
-    say: log,
+    log,
   });
   return {
     observe: async () => observe(await inspect(), rpc, marksOn),
@@ -64,11 +64,11 @@ export async function openCompose(
       back: networkOf("back"),
       meshes,
       onEnded: extras?.cloneEnded ?? (async () => undefined),
-      say: log,
+      log,
     }),
     disks: containerDisks(node, log),
-    chain: containerChain({ container: parts.chain.name, rpc, getContract, say: log }),
-    agents: containerAgents({ inspect, say: log }),
+    chain: containerChain({ container: parts.chain.name, rpc, getContract, log }),
+    agents: containerAgents({ inspect, log }),
     ...networkFaults,
     handOver: async (leader, successor) =>
       handOver(rpc, {

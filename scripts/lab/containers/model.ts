@@ -46,7 +46,7 @@ export type ModelOptions = {
   readonly user: string;
   readonly nodeEnvironment: Readonly<Record<string, string>>;
   /** The chain's URL for each node; `null`: as in the base. */
-  readonly rpcUrlOf: ((number: number) => string) | null;
+  readonly nodeRpcUrl: ((number: number) => string) | null;
 };
 
 const clocksTarget = "/chaos/clocks";
@@ -123,7 +123,7 @@ function setUpService(service: Service, options: ModelOptions) {
 }
 
 function nodeService(service: Service, nodeLayout: NodeLayout, options: ModelOptions) {
-  const { layout, nodeEnvironment, rpcUrlOf: nodeRpcUrl } = options;
+  const { layout, nodeEnvironment, nodeRpcUrl } = options;
   const { number, name } = nodeLayout;
   // While a node starts, a health check takes a process a second, and shows nothing new.
   const { volumes, networks, healthcheck, ...node } = withCommonSettings(service, options);

@@ -5,7 +5,7 @@ import type { EnvironmentFaultRequest, FaultLabel } from "../../local/control/me
 import { cutOffMark } from "../../local/control/messages.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { type ClusterContainers, meshName, type NodeContainer } from "../../target/docker/parts.ts";
-import type { Breakable } from "../faultInjector.ts";
+import type { FaultInjector } from "../faultInjector.ts";
 import type { FaultExtensions, Mesh } from "./extras.ts";
 import { connect, disconnect } from "./networks.ts";
 
@@ -13,10 +13,10 @@ export type NetworkFaultsOptions = {
   readonly inspect: () => Promise<ClusterContainers>;
   readonly meshes: readonly Mesh[];
   readonly extras: Pick<FaultExtensions, "clocks" | "endpoints"> | null;
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
 };
 
-type NetworkFaults = Pick<Breakable, "pull" | "releaseLevers"> & {
+type NetworkFaults = Pick<FaultInjector, "applyFault" | "clearFaults"> & {
   marksOn(node: NodeContainer): readonly FaultLabel[];
 };
 
@@ -24,7 +24,7 @@ export function createContainerNetworkFaults({
   inspect,
   meshes,
   extras,
-  say: log,
+  log,
 }: NetworkFaultsOptions): NetworkFaults {
   const { clocks = null, endpoints = null } = extras ?? {};
 
@@ -53,7 +53,7 @@ export function createContainerNetworkFaults({
   }
 
   return {
-    async pull(request) {
+    async applyFault(request) {
       const { kind, numbers } = request;
       const names = numbers.map(nodeName).join(", ");
       if (kind === "partition" && !request.oneWay) {
@@ -70,7 +70,7 @@ export function createContainerNetworkFaults({
         throw unsupportedError(kind === "partition" ? "one way" : kind);
       }
     },
-    async releaseLevers() {
+    async clearFaults() {
       await setDisconnected(new Map(), false);
       await clocks?.heal();
       endpoints?.heal();

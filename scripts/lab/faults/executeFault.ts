@@ -4,7 +4,7 @@ import { ChangeError } from "../../lib/failure.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import type { RpcBehaviour } from "../../local/control/messages.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { type Breakable, whilePaused } from "../faultInjector.ts";
+import { type FaultInjector, whilePaused } from "../faultInjector.ts";
 import { findLeader, nodesInState, type Observation } from "../observation.ts";
 import type { FaultAction, NodeFault, Partition } from "./action.ts";
 import {
@@ -22,7 +22,7 @@ import { resolveTargets } from "./targets.ts";
 
 /** The cluster, its state before the fault, and a logger for the steps. */
 export type FaultContext = {
-  readonly cluster: Breakable;
+  readonly cluster: FaultInjector;
   readonly before: Observation;
   readonly log: (line: string) => void;
 };
@@ -135,7 +135,7 @@ async function applyEnvironmentFault(
   const { cluster, before } = context;
   const numbers = resolveTargets(targets, before);
   if (act.kind === "partition") return partition(numbers, act, context);
-  await cluster.pull({ ...act, numbers });
+  await cluster.applyFault({ ...act, numbers });
   if (act.kind === "clock") return expectUnchanged(before);
   if (act.kind === "rpc") await waitForRpcFault(numbers, act.behaviour, context);
   return expectOthersRegardless(numbers, before);
@@ -149,7 +149,7 @@ async function partition(
   const all = before.nodes.map(({ number }) => number);
   const from = named && resolveTargets(named, before);
   requireOthers(numbers, from ?? all);
-  await cluster.pull({ ...cut, numbers, from });
+  await cluster.applyFault({ ...cut, numbers, from });
   if (from !== undefined && cut.stay !== true) {
     // If every node is on one of the two sides, the larger side has to serve by itself, whichever side is not heard.
     const isSplit = all.every((number) => numbers.includes(number) !== from.includes(number));
@@ -237,7 +237,7 @@ async function heal({ cluster, before }: FaultContext): Promise<void> {
   await agents.restore();
   if (before.head === null) await chain.start();
   await chain.setBlockTime(chain.blockTimeSeconds);
-  await cluster.releaseLevers();
+  await cluster.clearFaults();
   await clones.endAll();
   for (const number of nodesInState("paused", before)) await nodes.resume(number);
   // Clone and original may have replaced one another until neither was started again.

@@ -3,7 +3,7 @@
 import { requestChange, requestNotes } from "../../local/control/client.ts";
 import type { FaultRequest } from "../../local/control/messages.ts";
 import { findLocalCluster } from "../../target/find.ts";
-import type { Breakable } from "../faultInjector.ts";
+import type { FaultInjector } from "../faultInjector.ts";
 import { openProcesses } from "../processes/processes.ts";
 import type { FaultOptions } from "./action.ts";
 
@@ -13,13 +13,13 @@ type ClusterSelection = Pick<FaultOptions, "dataDir" | "dataDirIsDefault" | "pro
 export async function openCluster(
   { dataDir, dataDirIsDefault, project }: ClusterSelection,
   log: (line: string) => void,
-): Promise<Breakable> {
+): Promise<FaultInjector> {
   if (project !== null) return loadAndOpenCompose(project, log);
   const cluster = await findLocalCluster({ dataDir, allowsCompose: dataDirIsDefault });
   if (cluster.kind === "compose") return loadAndOpenCompose(cluster.project, log);
   const { layout } = cluster;
   const starter = {
-    async carryOut(request: FaultRequest) {
+    async execute(request: FaultRequest) {
       await requestChange(layout, request, log);
     },
     notes: () => requestNotes(layout),
@@ -31,7 +31,7 @@ export async function openCluster(
 async function loadAndOpenCompose(
   project: string,
   log: (line: string) => void,
-): Promise<Breakable> {
+): Promise<FaultInjector> {
   const { openCompose } = await import("../containers/compose.ts");
   return openCompose(project, log);
 }

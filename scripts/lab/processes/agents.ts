@@ -13,7 +13,7 @@ const hiddenSuffix = ".away";
 
 export function localAgents(
   layout: Layout,
-  { carryOut }: Starter,
+  { execute }: Starter,
   log: (line: string) => void,
 ): AgentFaults {
   const socketPath = (number: number) =>
@@ -32,7 +32,7 @@ export function localAgents(
   }
 
   return {
-    stop: () => carryOut({ kind: "part-fault", act: "stop-agents" }),
+    stop: () => execute({ kind: "part-fault", act: "stop-agents" }),
     async hide(number) {
       const name = nodeName(number);
       const socket = socketPath(number);
@@ -47,7 +47,7 @@ export function localAgents(
       const areRunning = requireRunningRecord(layout).processes.some(
         ({ name }) => name === agentsName,
       );
-      if (!areRunning) await carryOut({ kind: "part-fault", act: "start-agents" });
+      if (!areRunning) await execute({ kind: "part-fault", act: "start-agents" });
       return restoredAny || !areRunning;
     },
   };
@@ -55,6 +55,6 @@ export function localAgents(
 
 /** The part that runs the processes: in this process, or at the other end of a socket. */
 export type Starter = {
-  carryOut(request: FaultRequest): Promise<void>;
+  execute(request: FaultRequest): Promise<void>;
   notes(): Promise<readonly NodeFaultLabel[]>;
 };

@@ -20,10 +20,10 @@ import type { Layout } from "../../target/layout.ts";
 import { requireRunningRecord } from "../../target/runningCluster.ts";
 import { copyInto, emptyFolder } from "../disks.ts";
 import {
-  type Breakable,
   type CloneFaults,
   cloneReadyWithinMs,
   type DiskFaults,
+  type FaultInjector,
   noSavedDiskError,
 } from "../faultInjector.ts";
 import { localAgents, type Starter } from "./agents.ts";
@@ -38,13 +38,13 @@ export function openProcesses(
   layout: Layout,
   starter: Starter,
   log: (line: string) => void,
-): Breakable {
+): FaultInjector {
   const { basePort, blockTimeSeconds } = requireRunningRecord(layout);
   const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, rpcTimeoutMs);
   const nodeCommand = (act: "kill" | "start" | "pause" | "resume") => (number: number) =>
-    starter.carryOut({ kind: "node-fault", act, number });
+    starter.execute({ kind: "node-fault", act, number });
   const clusterCommand = (act: "stop-chain" | "start-chain" | "let-go") => () =>
-    starter.carryOut({ kind: "part-fault", act });
+    starter.execute({ kind: "part-fault", act });
   const getContract = async () => {
     const { deployment } = requireRunningRecord(layout);
     if (deployment !== null) return deployment.contract;
@@ -72,8 +72,8 @@ export function openProcesses(
       blockTimeSeconds,
     },
     agents: localAgents(layout, starter, log),
-    pull: starter.carryOut,
-    releaseLevers: clusterCommand("let-go"),
+    applyFault: starter.execute,
+    clearFaults: clusterCommand("let-go"),
     async handOver(leader, successor) {
       const record = requireRunningRecord(layout);
       await handOver(rpc, {
@@ -85,7 +85,7 @@ export function openProcesses(
   };
 }
 
-function localClones(layout: Layout, { carryOut }: Starter): CloneFaults {
+function localClones(layout: Layout, { execute }: Starter): CloneFaults {
   const runs = (number: number) =>
     requireRunningRecord(layout).processes.some(({ name }) => name === cloneName(number));
   return {
@@ -94,7 +94,7 @@ function localClones(layout: Layout, { carryOut }: Starter): CloneFaults {
       await copyDisk(layout.nodeDir(nodeName(number)), cloneDisk(layout, number));
     },
     async start(number) {
-      await carryOut({ kind: "node-fault", act: "clone", number });
+      await execute({ kind: "node-fault", act: "clone", number });
       const url = cloneUrl(requireRunningRecord(layout), number);
       const knowsRole = async () => ((await fetchStatus(url))?.role ?? initialRole) !== initialRole;
       await pollUntil(knowsRole, cloneReadyWithinMs);
@@ -103,7 +103,7 @@ function localClones(layout: Layout, { carryOut }: Starter): CloneFaults {
       for (const { number } of requireRunningRecord(layout).nodes.filter((node) =>
         runs(node.number),
       )) {
-        await carryOut({ kind: "node-fault", act: "end-clone", number });
+        await execute({ kind: "node-fault", act: "end-clone", number });
       }
     },
   };

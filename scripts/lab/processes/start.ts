@@ -75,7 +75,7 @@ export async function startProcesses(
 /** Calls the starter directly, not over its socket: each fault has begun when the call returns. */
 function inProcessStarter({ faults }: Cluster): Starter {
   return {
-    carryOut: async (request) => void (await faults.execute(request)),
+    execute: async (request) => void (await faults.execute(request)),
     notes: async () => faults.notes(),
   };
 }

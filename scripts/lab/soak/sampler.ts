@@ -2,7 +2,7 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { usageOf } from "../../lib/usage.ts";
+import { readProcessUsage } from "../../lib/usage.ts";
 import type { ClusterNode } from "../../local/clusterType.ts";
 import type { Sample } from "./series.ts";
 
@@ -23,7 +23,7 @@ export async function sampleNode(node: ClusterNode, seconds: number): Promise<Sa
     seconds: round(seconds, 1),
     node: node.name,
     pid,
-    rssMiB: round(usageOf(node)?.rssMiB ?? null, 1),
+    rssMiB: round(readProcessUsage(node)?.rssMiB ?? null, 1),
     heapMiB: round(bytes === null ? null : bytes / bytesPerMib, 1),
     handles: pid === null ? null : countHandles(pid),
     eventLoopDelayMs: round(delay === null ? null : delay * msPerSecond, 1),

@@ -43,7 +43,7 @@ export function createFaults(
     if (request.kind === "node-fault") return applyNodeFault(request.act, request.number);
     if (request.kind === "part-fault") return applyClusterFault(request.act);
     for (const number of request.numbers) nodeAt(number);
-    return requireFaultInjection(levers).pull(request);
+    return requireFaultInjection(levers).applyFault(request);
   }
 
   async function applyNodeFault(act: NodeAct, number: number): Promise<string> {
@@ -89,7 +89,7 @@ export function createFaults(
         return "guest agents started";
       case "let-go":
         // Without fault injection, there is nothing to undo.
-        await levers?.releaseLevers();
+        await levers?.clearFaults();
         return "links, RPC endpoints and clocks are as they should be";
     }
   }

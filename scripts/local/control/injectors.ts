@@ -2,12 +2,12 @@
 import type { Command } from "../../lib/child.ts";
 import type { EnvironmentFaultRequest, FaultLabel } from "./messages.ts";
 
-/** The levers that a start with `--faults` has put into the nodes' path, and into their processes. */
+/** The proxies and preloads that a start with `--faults` adds to the nodes. */
 export type FaultInjection = {
   /** @returns what was done, for people */
-  pull(request: EnvironmentFaultRequest): Promise<string>;
+  applyFault(request: EnvironmentFaultRequest): Promise<string>;
   /** Undoes all of these faults. */
-  releaseLevers(): Promise<void>;
+  clearFaults(): Promise<void>;
   marksOn(number: number): readonly FaultLabel[];
   /**
    * Starts a second process of a node, from a copy of its disk that was made before.

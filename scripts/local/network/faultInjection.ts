@@ -57,8 +57,8 @@ export async function openFaultInjection(
       return adapted;
     },
     levers: {
-      pull: (request) => applyFault(request, { links, endpoints, clocks }),
-      async releaseLevers() {
+      applyFault: (request) => applyFault(request, { links, endpoints, clocks }),
+      async clearFaults() {
         for (const injector of injectors) await injector.heal();
       },
       marksOn: (number) => injectors.flatMap((injector) => injector.marksOn(number)),

@@ -124,6 +124,6 @@ test.for([
 
 test("a missing SERVICES file is reported before anything starts", async () => {
   const { code, output } = await runScript("start", [], { SERVICES: "flgas.ts" });
-  expect(output).toContain("SERVICES: expected a file, and flgas.ts is none here");
+  expect(output).toContain("SERVICES: expected a file, but flgas.ts does not exist");
   expect(code).toBe(2);
 });

@@ -82,7 +82,7 @@ export const veriframe: readonly Row[] = [
       ]);
       await call(`DELETE ${events}/sources/mine`);
     },
-    elsewhere("test/cluster/events.test.ts", "of a chain that reorganises"),
+    elsewhere("test/cluster/events.test.ts", "killed at random during reorgs"),
   ),
   row("V4", "WebSockets tell of workers and jobs", async () => {
     const [ofWorkers, ofJobs] = [await listen(`${workers}/live`), await listen(`${jobs}/live`)];

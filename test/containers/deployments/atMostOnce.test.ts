@@ -90,8 +90,8 @@ test("an at-most-once writer starts", async () => {
 test.each<readonly [string, (number: number) => Promise<void>, (number: number) => Promise<void>]>([
   [
     "is cut off from the others",
-    (number) => subject.cluster.pull({ kind: "partition", numbers: [number], oneWay: false }),
-    () => subject.cluster.releaseLevers(),
+    (number) => subject.cluster.applyFault({ kind: "partition", numbers: [number], oneWay: false }),
+    () => subject.cluster.clearFaults(),
   ],
   [
     "was killed, while its machine lives on",

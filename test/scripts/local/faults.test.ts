@@ -99,11 +99,11 @@ test.for([
 
 function notingLevers(pulled: unknown[]): FaultInjection {
   return {
-    async pull(request) {
+    async applyFault(request) {
       pulled.push(request);
       return "pulled";
     },
-    releaseLevers: async () => void pulled.push("let go"),
+    clearFaults: async () => void pulled.push("let go"),
     marksOn: (number) => (number === 4 ? [{ text: "clock +1h", hampers: false }] : []),
     clone: () => ({ program: "node", args: [], env: {}, logFile: "" }),
   };

@@ -11,7 +11,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { createClient } from "../../../../node/client/index.ts";
 import type { counter } from "../../../../node/src/services/counter/index.ts";
-import { usageOf } from "../../../lib/usage.ts";
+import { readProcessUsage } from "../../../lib/usage.ts";
 import type { ClosedLoopResult } from "../load/closedLoop.ts";
 import type { OpenLoopResult } from "../load/openLoop.ts";
 import type { ProbeResult } from "../load/probe.ts";
@@ -97,7 +97,7 @@ async function readCounter(members: readonly string[]): Promise<number> {
 }
 
 function readRssMiB(member: Member): number {
-  return usageOf(member)?.rssMiB ?? Number.NaN;
+  return readProcessUsage(member)?.rssMiB ?? Number.NaN;
 }
 
 function sampleMemory(members: readonly Member[]) {

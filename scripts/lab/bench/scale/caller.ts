@@ -13,13 +13,13 @@ export type Destination = {
   /** The method's path, such as "/etcdserverpb.KV/Put". */
   readonly path: string;
   /** Called with the reason each time that a call is retried. */
-  readonly onRepeat: (reason: string) => void;
+  readonly onRetry: (reason: string) => void;
 };
 
 const retryForMs = 60_000;
 const pauseMs = 100;
 
-export function openCaller({ url, path, onRepeat }: Destination): Caller {
+export function openCaller({ url, path, onRetry }: Destination): Caller {
   let channel = openChannel(new URL(url), path);
   return {
     async call(message) {
@@ -30,7 +30,7 @@ export function openCaller({ url, path, onRepeat }: Destination): Caller {
           return await channel.call(message);
         } catch (error) {
           if (!isTemporary(error) || performance.now() > endMs) throw error;
-          onRepeat(error.message);
+          onRetry(error.message);
           await delay(pauseMs);
         }
       }

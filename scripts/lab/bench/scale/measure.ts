@@ -237,6 +237,6 @@ async function leaderEndpoint(recorder: Recorder, cluster: Cluster): Promise<End
 function endpointAt(recorder: Recorder, cluster: Cluster, position: number): Endpoint {
   return {
     url: cluster.urls[position] ?? "",
-    onRepeat: (reason) => recorder.countFailedCalls(cluster, reason, 1),
+    onRetry: (reason) => recorder.countFailedCalls(cluster, reason, 1),
   };
 }

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { rangeRequest, rangeResponse } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
-import { type Usage, usageOf } from "../../../lib/usage.ts";
+import { readProcessUsage, type Usage } from "../../../lib/usage.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import { openChannel } from "../load/etcd/channel.ts";
 import { paths } from "../load/etcd/operations.ts";
@@ -116,7 +116,7 @@ export async function measurePeakMemory(
 /** @throws Error if the member does not run */
 export function readUsage({ members }: BenchSystem, position: number): Usage {
   const member = members[position];
-  const usage = member === undefined ? null : usageOf(member);
+  const usage = member === undefined ? null : readProcessUsage(member);
   if (usage === null) throw new Error(`${member?.name} does not run`);
   return usage;
 }

@@ -114,14 +114,18 @@ function rpcFault(
     writesGoOn: lies ? never : always,
     async inject(stage) {
       const { subject, target } = stage;
-      const { chain, releaseLevers } = subject.cluster;
-      await subject.cluster.pull({ kind: "rpc", numbers: [target], ...chooseBehaviour(stage) });
+      const { chain, clearFaults } = subject.cluster;
+      await subject.cluster.applyFault({
+        kind: "rpc",
+        numbers: [target],
+        ...chooseBehaviour(stage),
+      });
       // A node asks for more than the newest block only when there is a new one.
       await chain.mine(1);
       return {
         affected: lies ? [target] : [],
         async heal() {
-          await releaseLevers();
+          await clearFaults();
           await chain.mine(1);
         },
       };

@@ -69,6 +69,6 @@ export async function injectFault(
   request: EnvironmentFaultRequest,
   affected: readonly number[],
 ): Promise<InjectedFault> {
-  await cluster.pull(request);
-  return { affected, heal: cluster.releaseLevers };
+  await cluster.applyFault(request);
+  return { affected, heal: cluster.clearFaults };
 }

@@ -132,7 +132,7 @@ const resets: Fault = {
   holdMs: [1_500, 3_500],
   writesGoOn: atFollowers,
   async inject({ subject, target }) {
-    const reset = () => subject.cluster.pull({ kind: "reset", numbers: [target] });
+    const reset = () => subject.cluster.applyFault({ kind: "reset", numbers: [target] });
     await reset();
     const timer = setInterval(reset, resetEveryMs);
     return { affected: [target], heal: async () => clearInterval(timer) };

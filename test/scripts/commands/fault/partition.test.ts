@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Breakable } from "../../../../scripts/lab/faultInjector.ts";
+import type { FaultInjector } from "../../../../scripts/lab/faultInjector.ts";
 import type { Target } from "../../../../scripts/lab/faults/action.ts";
 import { executeFault } from "../../../../scripts/lab/faults/executeFault.ts";
 import type { EnvironmentFaultRequest } from "../../../../scripts/local/control/messages.ts";
@@ -8,13 +8,13 @@ import { wellObservation } from "./observations.ts";
 async function cut(targets: readonly Target[], from?: readonly Target[], oneWay = false) {
   const pulled: EnvironmentFaultRequest[] = [];
   const cluster = {
-    pull(request: EnvironmentFaultRequest) {
+    applyFault(request: EnvironmentFaultRequest) {
       pulled.push(request);
       return Promise.resolve();
     },
-  } as Partial<Breakable> as Breakable;
+  } as Partial<FaultInjector> as FaultInjector;
   const act = { kind: "partition", oneWay, from } as const;
-  const scene = { cluster, before: wellObservation, say: () => undefined };
+  const scene = { cluster, before: wellObservation, log: () => undefined };
   const expected = await executeFault({ kind: "lever", act, targets }, scene);
   return { pulled, expected };
 }

@@ -84,10 +84,10 @@ const options = {
   project: "p",
   user: "0:0",
   nodeEnvironment: { CHECKPOINT_MS: "500" },
-  rpcUrlOf: (number: number) => `http://172.17.0.1:9/${number}`,
+  nodeRpcUrl: (number: number) => `http://172.17.0.1:9/${number}`,
 };
 /** The model as compose reads it. */
-const modelWith = (change: Partial<typeof options> | { readonly rpcUrlOf: null }) =>
+const modelWith = (change: Partial<typeof options> | { readonly nodeRpcUrl: null }) =>
   JSON.parse(JSON.stringify(buildComposeModel(base, { ...options, ...change }))) as Model;
 const model = modelWith({});
 
@@ -140,7 +140,7 @@ test("a node has its own endpoints, agent, disk and clock", () => {
 });
 
 test("nodes connect directly to the chain if there is no proxy", () => {
-  const { node1 } = modelWith({ rpcUrlOf: null }).services;
+  const { node1 } = modelWith({ nodeRpcUrl: null }).services;
   expect(node1).toMatchObject({ environment: { RPC_URLS: "http://chain:8545" } });
 });
 

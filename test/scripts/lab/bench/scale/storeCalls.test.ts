@@ -71,7 +71,7 @@ async function startStore(refusals: Refusal[] = []) {
   await once(server.listen(0, "127.0.0.1"), "listening");
   const repeats: string[] = [];
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return { values, repeats, url, onRepeat: (reason: string) => repeats.push(reason) };
+  return { values, repeats, url, onRetry: (reason: string) => repeats.push(reason) };
 }
 
 test("verification passes only if every key has the value that was written last", async () => {
