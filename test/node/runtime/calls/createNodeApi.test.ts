@@ -229,7 +229,7 @@ test("a client can request a leadership handover only once in ten minutes, becau
 });
 
 test("a member that has rejoined serves no local reads until it has applied its log", async () => {
-  const replicated = { ...createReplicated(storeOptions), isWhole: () => false };
+  const replicated = { ...createReplicated(storeOptions), isFullyApplied: () => false };
   const applying = { replicated, isCaughtUp: () => false };
   const service = serviceAt(() => expect.unreachable(), undefined, undefined, undefined, applying);
   const reason = "this boot has not applied its log yet";
