@@ -5,7 +5,7 @@ import { openCluster } from "../lab/faults/open.ts";
 import { describeChain, formatLongProblems, formatStatusTable } from "../lab/faults/table.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
-import { complain } from "../lib/terminal.ts";
+import { printError } from "../lib/terminal.ts";
 import { fetchIdentities } from "../local/members/identities.ts";
 import { nodeName } from "../target/addresses.ts";
 import { withLocalOptions } from "../target/options.ts";
@@ -29,7 +29,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const status = command().parse(args, { from: "user" });
   const { dataDir, compose = null } = status.opts<ParsedOptions>();
   const dataDirIsDefault = status.getOptionValueSource("dataDir") === "default";
-  const cluster = await openCluster({ dataDir, dataDirIsDefault, project: compose }, complain);
+  const cluster = await openCluster({ dataDir, dataDirIsDefault, project: compose }, printError);
   const observation = await cluster.observe();
   const serves = observation.nodes.every(({ trouble }) => trouble === null);
   const exitCode = serves ? exitCodes.done : exitCodes.notDone;

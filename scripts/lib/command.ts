@@ -4,7 +4,7 @@
  */
 import { Command, Help } from "commander";
 import { reasonOf } from "./failure.ts";
-import { complain, printJson, printLine, reserveStdout } from "./terminal.ts";
+import { printError, printJson, printLine, reserveStdout } from "./terminal.ts";
 
 export const exitCodes = {
   done: 0,
@@ -105,7 +105,7 @@ export function newCommand({
           : "";
         throw new UsageError(`${wrong}${hint}`);
       }
-      complain(help);
+      printError(help);
       throw new UsageError("expected one of these commands");
     });
 }
@@ -133,12 +133,12 @@ export async function runAndReport(
   const { exitCode, document, text, rest } = await catchToResult(work);
   if (isJson) printJson(document);
   else if (text !== undefined) printLine(text);
-  if ("error" in document) complain(`error: ${document.error}`);
+  if ("error" in document) printError(`error: ${document.error}`);
   try {
     await rest;
     return exitCode;
   } catch (error) {
-    complain(`error: ${reasonOf(error)}`);
+    printError(`error: ${reasonOf(error)}`);
     return exitCodes.notDone;
   }
 }

@@ -10,7 +10,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { makeFolder } from "../../node/src/folder.ts";
 import { reasonOf, StartError } from "./failure.ts";
-import { complain } from "./terminal.ts";
+import { printError } from "./terminal.ts";
 
 export type NpmProgram = {
   /** The development dependency whose version is meant, such as `@foundry-rs/anvil`. */
@@ -35,7 +35,7 @@ export async function npmProgram(
   const folder = join(cacheHome, "dstack-cluster", `${source.replace("/", "-")}-${version}`);
   const program = join(folder, "node_modules", source, file);
   if (existsSync(program)) return program;
-  complain(`fetching ${source} ${version} from the npm registry; this happens once`);
+  printError(`fetching ${source} ${version} from the npm registry; this happens once`);
   try {
     await fetchInto(folder, `${source}@${version}`);
   } catch (error) {

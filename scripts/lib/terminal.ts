@@ -37,7 +37,7 @@ export function printJson(document: object): void {
 }
 
 /** Prints errors, and progress that is never part of the result. */
-export function complain(text: string): void {
+export function printError(text: string): void {
   process.stderr.write(`${printableLines(text)}\n`);
 }
 

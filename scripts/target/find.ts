@@ -10,7 +10,7 @@ import { defaultDataDir } from "../lib/arguments.ts";
 import { UsageError } from "../lib/command.ts";
 import { ChangeError, reasonOf } from "../lib/failure.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
-import { complain } from "../lib/terminal.ts";
+import { printError } from "../lib/terminal.ts";
 import { belongsTo, type ComposeCluster, type LocalCluster } from "./cluster.ts";
 import { orderByHealth } from "./health.ts";
 import { layoutOf } from "./layout.ts";
@@ -81,7 +81,7 @@ export async function findComposeCluster(
       `several Compose projects of this folder run: ${names}; choose one with --compose or COMPOSE_PROJECT_NAME`,
     );
   }
-  if (!announced.has(cluster.project)) complain(`Using Compose project ${cluster.project}`);
+  if (!announced.has(cluster.project)) printError(`Using Compose project ${cluster.project}`);
   announced.add(cluster.project);
   return cluster;
 }

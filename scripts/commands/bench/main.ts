@@ -34,7 +34,7 @@ import {
   warmUp,
 } from "../../lab/bench/throughput.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { type BenchOptions, parseBenchOptions } from "./cli.ts";
 import { type Failovers, type Figures, formatReport, type MemberUsage } from "./report.ts";
 
@@ -58,7 +58,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   try {
     const program = findEtcdProgram(options);
     const etcd = program === null ? null : { program, version: readEtcdVersion(program) };
-    if (etcd !== null) complain(describeEtcdVersion(etcd.version));
+    if (etcd !== null) printError(describeEtcdVersion(etcd.version));
     const setup = { options, etcd, dataDir };
     // This mode starts many clusters, and stops each one itself.
     if (options.scale !== null) return await scale(setup, options.scale, interrupted);
@@ -146,7 +146,7 @@ async function measureFailovers(
       milliseconds.push((await measureRecovery(subject, kill)).unavailableMs);
     }
     const list = milliseconds.map((each) => each.toFixed(0)).join(", ");
-    if (count > 0) complain(`${subject.name}, failover: ${list} ms`);
+    if (count > 0) printError(`${subject.name}, failover: ${list} ms`);
     failovers.push({ subject: subject.name, milliseconds });
   }
   return failovers;
@@ -167,7 +167,7 @@ async function runRecovery(
 ): Promise<Result> {
   await delay(settleMs);
   await warmUp(subjects, setup.options.warmUp);
-  const figures = { times, measured: await measureRecoveries(subjects, times, complain) };
+  const figures = { times, measured: await measureRecoveries(subjects, times, printError) };
   return saveResults({ recovery: figures }, setup, formatRecovery(figures));
 }
 

@@ -8,7 +8,7 @@ import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
-import { complain, printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
@@ -90,7 +90,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   const jobAddresses = deployment.jobBook ? { receiptVerifier, jobBook } : {};
   const missing = stepsToJson(steps, price);
   const plan = { contract, ...jobAddresses, missing, refusals, problems, later };
-  for (const problem of [...refusals, ...problems]) complain(`error: ${problem}`);
+  for (const problem of [...refusals, ...problems]) printError(`error: ${problem}`);
   if (refusals.length > 0) {
     return {
       exitCode: exitCodes.notDone,
@@ -164,7 +164,7 @@ async function waitUntilFinal(
   }
   printLine("All is sent. Ctrl-C does no harm now, and --no-wait skips what follows.");
   const problem = await awaitFinality(rpc, app, { log: printLine });
-  if (problem !== null) complain(`error: ${problem}; \`doctor --wait\` waits on`);
+  if (problem !== null) printError(`error: ${problem}; \`doctor --wait\` waits on`);
   return problem === null;
 }
 
@@ -187,7 +187,7 @@ async function saveDeployment(
 ): Promise<void> {
   await writeDeployment(dir, deployment);
   await writeFiles(dir, deployment, appCompose, before);
-  for (const secret of findSecrets(deployment.values)) complain(`warning: ${secret}`);
+  for (const secret of findSecrets(deployment.values)) printError(`warning: ${secret}`);
 }
 
 /**
@@ -199,7 +199,7 @@ function defaultFunds(values: ClusterValues, gasPrice: bigint): bigint {
   const most = transactionCostMax(values);
   if (enough <= most) return enough;
   const [capped, wanted] = [formatEther(most), formatEther(enough)];
-  complain(
+  printError(
     `warning: wallets get ${capped}; ${fundedDays} days take ${wanted}: set the amount with --fund`,
   );
   return most;

@@ -3,7 +3,7 @@ import { RefusedError } from "../../../node/client/index.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
-import { complain, printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 import { followBook } from "../../operations/deployments/book.ts";
 import { findHostNameWarnings } from "../../operations/deployments/composeNames.ts";
 import { formatDiff } from "../../operations/deployments/diff.ts";
@@ -90,9 +90,9 @@ async function deploy(cluster: Cluster, all: readonly DeploymentRequest[], timeo
   const outputs: CommandOutput[] = [];
   const requests = await buildRequests(cluster, all);
   if (requests.length > 1) await requireAccepted(cluster, requests);
-  for (const line of findHostNameWarnings(requests)) complain(line);
+  for (const line of findHostNameWarnings(requests)) printError(line);
   for (const { name, body, whole, kept, changes, isWhole } of requests) {
-    if (changes !== null) complain(formatDiff(name, changes));
+    if (changes !== null) printError(formatDiff(name, changes));
     reportKeptSettings(name, kept);
     if (isWhole && changes !== null) {
       await cluster.call("PUT /api/v1/deployments/:name", { params: { name }, body: whole });
@@ -101,7 +101,7 @@ async function deploy(cluster: Cluster, all: readonly DeploymentRequest[], timeo
     outputs.push(output);
     if (output.exitCode === undefined) continue;
     const left = all.slice(outputs.length).map((each) => each.name);
-    if (left.length > 0) complain(`Left as they were: ${left.join(", ")}.`);
+    if (left.length > 0) printError(`Left as they were: ${left.join(", ")}.`);
     return { ...output, text: mergeOutputs(all, outputs).text ?? "" };
   }
   return mergeOutputs(all, outputs);
@@ -130,7 +130,7 @@ async function dryRun(cluster: Cluster, task: Extract<Task, { given: unknown }>)
     const text = formatDiff(name, changes);
     if (task.kind === "diff") outputs.push({ document: { name, changes }, text });
     else {
-      complain(text);
+      printError(text);
       reportKeptSettings(name, kept);
       const plan = await cluster.call("POST /api/v1/deployments/:name/plan", {
         params: { name },
@@ -161,7 +161,7 @@ async function showLogs(
   if (task.follow === true) {
     // The member refuses an unknown replica, which would otherwise look like one that has ended.
     if (replica !== undefined) await cluster.text(`${path}/output?${query}`);
-    const following = follow(cluster, { ...task, say: printLine, complain });
+    const following = follow(cluster, { ...task, say: printLine, complain: printError });
     return { document: { name }, rest: Promise.race([following, stopRequested()]) };
   }
   const text = await cluster.text(`${path}/logs?${query}`);
@@ -177,7 +177,7 @@ async function requireDeployment({ call }: Cluster, name: string): Promise<void>
 }
 
 function reportKeptSettings(name: string, kept: readonly string[]): void {
-  if (kept.length > 0) complain(`${name} is there already, and keeps its ${kept.join(", ")}.`);
+  if (kept.length > 0) printError(`${name} is there already, and keeps its ${kept.join(", ")}.`);
 }
 
 /** Rethrows a refusal with only its human-readable detail. */
@@ -217,7 +217,7 @@ async function runTask(where: OpenClusterOptions, task: Task): Promise<CommandOu
     case "forward":
       return forward(cluster, task);
     case "rollback":
-      complain(await rollBack(cluster, task));
+      printError(await rollBack(cluster, task));
       return waitForDeployment(cluster, task.name, task.timeout);
     case "scale": {
       const { name, replicas, timeout } = task;
@@ -244,7 +244,7 @@ async function waitForDeployment(
   name: string,
   timeout: number,
 ): Promise<CommandOutput> {
-  const given = { timeoutMs: timeout * 1_000, say: complain };
+  const given = { timeoutMs: timeout * 1_000, say: printError };
   const { shown, problem } = await waitUntilHealthy(cluster, name, given);
   const text = formatDeployment(shown, await cluster.names());
   if (problem === null) return { document: shown, text };

@@ -6,7 +6,7 @@ import { readDatabase, withPassword } from "../../../node/src/config/values.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { type Address, type Bytes32, fileNames } from "../../operations/deploy/deployment.ts";
 import { awaitFinality, toApp } from "../../operations/deploy/finality.ts";
 import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
@@ -84,8 +84,8 @@ async function checkDstackCluster(
   const app = deployment && toApp(deployment, contract, composeHash === null ? [] : [composeHash]);
   const needsFinality = wait || (!isInCvm && hasPhalaKms(deployment.chainId));
   if (wait && app !== null) {
-    const problem = await awaitFinality(rpc, app, { log: complain }).catch(reasonOf);
-    if (problem !== null) complain(`warning: ${problem}`);
+    const problem = await awaitFinality(rpc, app, { log: printError }).catch(reasonOf);
+    if (problem !== null) printError(`warning: ${problem}`);
   }
   const checks = [
     checkChain(endpoints, rpcQuorum, timeoutMs),

@@ -1,6 +1,6 @@
 /** `job`: posts, shows, reviews and settles paid jobs, and publishes worker reputations on other chains. */
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { complain, printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 import { cancelJob } from "../../operations/jobs/cancel.ts";
 import { showLog } from "../../operations/jobs/logs.ts";
 import {
@@ -40,7 +40,7 @@ async function runTask(where: SigningJobsOptions, task: Task): Promise<TaskOutpu
     }
     case "logs": {
       const { market } = await openReadOnly(where);
-      return { document: await showLog(market, task, { print: printLine, remark: complain }) };
+      return { document: await showLog(market, task, { print: printLine, remark: printError }) };
     }
     case "schedules":
       return listSchedules((await openReadOnly(where)).market);

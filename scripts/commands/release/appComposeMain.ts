@@ -1,7 +1,7 @@
 /** Writes the app-compose.json of a cluster, and prints its compose hash. */
 import { readFile, writeFile } from "node:fs/promises";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { findSecrets, findValueProblems } from "../../operations/release/appCompose.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
 import { readFurtherServices } from "../../operations/release/furtherServices.ts";
@@ -19,10 +19,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   );
   const before = await readComposeHash(output);
   await writeFile(output, file);
-  for (const secret of findSecrets(values)) complain(`warning: ${secret}`);
+  for (const secret of findSecrets(values)) printError(`warning: ${secret}`);
   const composeHash = computeComposeHash(file);
   const replaced = before === null || before === composeHash ? "" : `, in place of ${before}`;
-  complain(`${output} is written${replaced}; its compose hash:`);
+  printError(`${output} is written${replaced}; its compose hash:`);
   return { exitCode: exitCodes.done, document: { file: output, composeHash }, text: composeHash };
 }
 

@@ -5,7 +5,7 @@ import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import {
   changeApproval,
   type Outcome,
@@ -34,7 +34,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const file = await readInput(options.file);
   const composeHash = computeComposeHash(file);
   const openEnds = openEndsIn(options.file, file);
-  for (const each of openEnds) complain(`warning: ${options.file}: ${each}`);
+  for (const each of openEnds) printError(`warning: ${options.file}: ${each}`);
   const { strict, add, force } = options;
   const refused = openEnds.length > 0 && (strict || (add && !force));
   const report = refused

@@ -16,7 +16,7 @@ import {
   hasPassed,
 } from "../../lab/soak/verdict.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { complain, printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
 import { findBasePort } from "../../target/ports.ts";
@@ -68,7 +68,7 @@ async function soak(
   // A failure there ends the run. It is thrown where `watching` is awaited.
   watching.catch(() => ending.abort());
   const durationMs = options.hours * secondsPerHour * msPerSecond;
-  await delay(durationMs, undefined, { signal }).catch(() => complain("\nending early"));
+  await delay(durationMs, undefined, { signal }).catch(() => printError("\nending early"));
   ending.abort();
   const [samples, restarts] = await watching;
   const seconds = sinceStart();

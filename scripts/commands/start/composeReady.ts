@@ -10,7 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { complain, printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { readContractFile } from "../../local/chain/contractFile.ts";
 import { serves, whyNotServing } from "../../local/node.ts";
@@ -45,7 +45,7 @@ const environment = environmentSchema.safeParse(process.env);
 if (environment.success) await main(environment.data);
 else {
   for (const { path, message } of environment.error.issues)
-    complain(`${path[0]?.toString()}: ${message}`);
+    printError(`${path[0]?.toString()}: ${message}`);
   process.exitCode = misconfigured;
 }
 

@@ -1,6 +1,6 @@
 /** Saves a cluster's keys to a file, or restores them from one. */
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { isDirectory, readDirectory } from "../../operations/store/directory.ts";
 import { type DirectoryKeys, listKeys } from "../../operations/store/directoryKeys.ts";
 import { type Access, type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts";
@@ -72,7 +72,7 @@ async function restoreDirectory(
 ): Promise<Result> {
   const stored = readDirectory(task.file, task.acceptLoss);
   const { directory, revision, counter } = stored;
-  complain(`${directory} reaches to revision ${revision}`);
+  printError(`${directory} reaches to revision ${revision}`);
   if (counter !== null)
     return await withEtcd(options, (etcd) => restoreLegacyCounter(etcd, counter));
   const selection = createSelection(task.prefix, task.leased);
@@ -135,7 +135,7 @@ async function save(
     const text = [`${saved} ${where}`, ...rest].join("\n");
     return { exitCode: exitCodes.done, document, text };
   }
-  complain([saved, ...rest].join("\n"));
+  printError([saved, ...rest].join("\n"));
   return { exitCode: exitCodes.done, document };
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { loadOrCreateKey } from "../../lib/key.ts";
-import { complain, printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 import { createContentClient } from "../../operations/worker/content.ts";
 import { openMarket } from "../../operations/worker/market.ts";
 import { runWorker } from "../../operations/worker/worker.ts";
@@ -13,7 +13,7 @@ import { natsProgram } from "./program.ts";
 
 const [member = "", server = "", keyFile = "worker.key"] = process.argv.slice(2);
 if (!URL.canParse(member) || URL.parse(server)?.protocol !== "nats:") {
-  complain("expected: bridge.ts http://127.0.0.1:8081 nats://127.0.0.1:4222 [worker.key]");
+  printError("expected: bridge.ts http://127.0.0.1:8081 nats://127.0.0.1:4222 [worker.key]");
   process.exit(2);
 }
 

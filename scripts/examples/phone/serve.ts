@@ -10,11 +10,11 @@ import type { AddressInfo } from "node:net";
 import { serve } from "@hono/node-server";
 import { type Context, Hono } from "hono";
 import { bodyLimit } from "hono/body-limit";
-import { complain, printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 
 const [member = "", port = "8090", hostname = "127.0.0.1"] = process.argv.slice(2);
 if (!URL.canParse(member) || !/^\d+$/.test(port)) {
-  complain("expected: serve.ts http://127.0.0.1:8081 [8090] [0.0.0.0]");
+  printError("expected: serve.ts http://127.0.0.1:8081 [8090] [0.0.0.0]");
   process.exit(2);
 }
 

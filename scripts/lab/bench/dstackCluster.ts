@@ -3,7 +3,7 @@
  * cluster.
  */
 import { z } from "zod";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";

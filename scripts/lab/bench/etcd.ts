@@ -6,7 +6,7 @@ import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { reasonOf, StartError } from "../../lib/failure.ts";
 import { createSupervisor, type Service, type Supervisor } from "../../lib/supervisor.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { findBasePort, host } from "../../target/ports.ts";
 import { call, createClientRequests } from "./gateway.ts";
@@ -80,7 +80,7 @@ export async function startEtcd(
   const basePort = await findBasePort(memberCount);
   const supervisor = createSupervisor({
     changed: () => undefined,
-    report: complain,
+    report: printError,
   });
   const listensAt = (position: number) => basePort + peerOffset + position;
   const { processes } = supervisor;

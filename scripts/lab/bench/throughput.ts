@@ -1,7 +1,7 @@
 /** Load on a service, and its cost for the members. */
 
 import { percentile } from "../../lib/percentile.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { readProcessUsage, type Usage } from "../../lib/usage.ts";
 import type { ClosedLoopResult } from "./load/closedLoop.ts";
 import type { Workload } from "./load/etcd/workloads.ts";
@@ -45,7 +45,7 @@ export async function measureAlternately(
       measured[position]?.push(measurement);
       const { workload, connections } = step;
       const perSecond = measurement.perSecond.toFixed(0);
-      complain(`${subject.name}, ${workload}, ${connections} connections: ${perSecond}/s`);
+      printError(`${subject.name}, ${workload}, ${connections} connections: ${perSecond}/s`);
     }
   }
   return measured.map(combine);

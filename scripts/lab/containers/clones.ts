@@ -30,7 +30,7 @@ export type ClonesOptions = {
   readonly project: string;
   readonly inspect: () => Promise<ClusterContainers>;
   /** Docker's name of the network on which nodes reach the chain. */
-  readonly back: string;
+  readonly chainNetwork: string;
   readonly meshes: readonly Mesh[];
   /** Called for a clone that has ended, before its container is removed. */
   readonly onEnded: (clone: NodeContainer) => Promise<void>;
@@ -38,7 +38,7 @@ export type ClonesOptions = {
 };
 
 export function containerClones(options: ClonesOptions): CloneFaults {
-  const { project, inspect, back: chainNetwork, meshes, onEnded, log } = options;
+  const { project, inspect, chainNetwork, meshes, onEnded, log } = options;
   const containerName = (number: number) => `${project}-${cloneName(number)}`;
 
   async function remove(clone: NodeContainer): Promise<void> {

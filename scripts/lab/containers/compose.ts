@@ -61,7 +61,7 @@ export async function openCompose(
     clones: containerClones({
       project,
       inspect,
-      back: networkOf("back"),
+      chainNetwork: networkOf("back"),
       meshes,
       onEnded: extras?.cloneEnded ?? (async () => undefined),
       log,

@@ -5,14 +5,14 @@
  * Environment: CHAIN_STATE, the state file's path. Exit codes: 0 done, 2 configured wrongly.
  */
 
-import { complain, printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 import { copyChainState, repairChainState } from "./chainState.ts";
 
 const misconfigured = 2;
 const { CHAIN_STATE: chainState } = process.env;
 
 if (chainState === undefined || chainState === "") {
-  complain("CHAIN_STATE is missing: expected the path of the chain's state");
+  printError("CHAIN_STATE is missing: expected the path of the chain's state");
   process.exitCode = misconfigured;
 } else {
   const repaired = repairChainState(chainState);

@@ -5,7 +5,7 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import { readPem } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 
 export type Identity = {
   readonly secureContext: SecureContext;
@@ -33,7 +33,7 @@ export function createIdentityLoader(files: IdentityFiles): () => Identity {
     try {
       last = readIdentity(files);
     } catch (error) {
-      complain(`${files.cert} is not read again: ${reasonOf(error)}`);
+      printError(`${files.cert} is not read again: ${reasonOf(error)}`);
     }
     return last;
   };

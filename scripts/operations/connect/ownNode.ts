@@ -11,7 +11,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { EtcdError } from "../../../node/src/stateMachine/etcd/errors.ts";
 import { ownApp, ownAppPrefix } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { admit } from "../../target/admit.ts";
 import { host } from "../../target/ports.ts";
 import { postPinned } from "../../target/request.ts";
@@ -64,7 +64,7 @@ export async function connectToOwn(
   async function trySignIn(): Promise<boolean> {
     const found = await signIn().then(() => null, reasonOf);
     if (found !== problem) {
-      complain(found === null ? "the node answers" : `waiting for a node with TLS: ${found}`);
+      printError(found === null ? "the node answers" : `waiting for a node with TLS: ${found}`);
     }
     problem = found;
     return found === null;

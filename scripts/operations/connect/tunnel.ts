@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../lib/failure.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { healthMsMax, readHealth } from "../../target/health.ts";
 import { host } from "../../target/ports.ts";
 import { get, ResponseTimeoutError } from "../../target/request.ts";
@@ -68,7 +68,7 @@ export async function openTunnel(
   /** Concurrent callers share one verification. */
   function reverify(): Promise<void> {
     verifying ??= verify(members)
-      .then(updateTrusted, (error: unknown) => complain(`not verified again: ${reasonOf(error)}`))
+      .then(updateTrusted, (error: unknown) => printError(`not verified again: ${reasonOf(error)}`))
       .finally(() => {
         verifying = null;
         clearTimeout(timer);

@@ -1,6 +1,6 @@
 /** `connect` to any cluster: forwards connections to the members that pass `verify`. */
 
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { formatRefusal, formatSummary, isAccepted, type Report } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
 import { judge } from "../verify/verifyTarget.ts";
@@ -30,11 +30,11 @@ export async function connectToVerified({
   }
   const reverify = async (before: readonly Member[]) => {
     const next = await judge(options);
-    if (formatSummary(next) !== summary) complain(formatSummary(next));
+    if (formatSummary(next) !== summary) printError(formatSummary(next));
     summary = formatSummary(next);
     return selectTrusted(next, before);
   };
-  await openTunnel(port, first, reverify, identity, { everyMs: healthEveryMs, report: complain });
+  await openTunnel(port, first, reverify, identity, { everyMs: healthEveryMs, report: printError });
   return summary;
 }
 

@@ -21,7 +21,7 @@ import {
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { address } from "../deploy/deployment.ts";
 import type { Step } from "../deploy/planTypes.ts";
@@ -69,7 +69,7 @@ export async function signBallot(
   const chainId = await viemAt(at.rpc).getChainId();
   const vote = { proposal: String(id), side, voter, nonce };
   const signature = await signer.signTyped(ballotToSign({ chainId, governor }, vote));
-  complain(`It is void once another ballot of ${voter} was brought: sign one after the other.`);
+  printError(`It is void once another ballot of ${voter} was brought: sign one after the other.`);
   const document = { chainId, governor, ...vote, signature };
   return { exitCode: exitCodes.done, document, text: JSON.stringify(document, null, 2) };
 }

@@ -10,7 +10,7 @@ import {
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { proposerMark } from "../../../node/src/services/governance/proposals.ts";
 import { UsageError } from "../../lib/command.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { describeTransactionError } from "../deploy/refusal.ts";
@@ -162,7 +162,8 @@ async function simulateCalls(calls: readonly Call[], governed: GovernanceContext
     if (to === parts.governor || to === parts.timelock) {
       const fault = await findRuleViolation(call, governed);
       if (fault !== null && at === 0) throw new UsageError(`--call: ${fault}`);
-      if (fault !== null) complain(`warning: as things are now, call ${at + 1} is wrong: ${fault}`);
+      if (fault !== null)
+        printError(`warning: as things are now, call ${at + 1} is wrong: ${fault}`);
     }
     // The governor accepts calls to itself only while it executes a proposal, so none can be tried before.
     if (to === parts.governor) continue;
@@ -172,7 +173,7 @@ async function simulateCalls(calls: readonly Call[], governed: GovernanceContext
         const problem = `call ${at + 1}, of ${to}, would fail: ${describeTransactionError(error)}`;
         if (at === 0) throw new Error(problem, { cause: error });
         // The calls before it may be what makes it possible.
-        complain(`warning: as things are now, ${problem}`);
+        printError(`warning: as things are now, ${problem}`);
       });
   }
 }

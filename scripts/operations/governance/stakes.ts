@@ -2,7 +2,7 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { clusterStakingAbi, clusterTokenAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import { UsageError } from "../../lib/command.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { formatEther } from "../deploy/report.ts";
 import {
@@ -122,7 +122,7 @@ async function warnOfRestart(
 ): Promise<void> {
   const all = formatDuration(Number(await readView(rpc, parts.staking, functions.coolDown)));
   const when = left > 0 ? `in ${formatDuration(left)}` : "now, by `withdraw`";
-  complain(
+  printError(
     `warning: ${formatTokens(cooling)} tokens that cool down already could be withdrawn ${when}: ` +
       `this has them wait ${all} anew`,
   );

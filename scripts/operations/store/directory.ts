@@ -26,7 +26,7 @@ import { readIndex } from "../../../node/src/storage/storeFiles/readIndex.ts";
 import { emptyKeyspace, type Keyspace } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import { listValueFiles } from "./directoryValues.ts";
 import { type LegacyCounter, replayLegacyCounter } from "./legacyCounter.ts";
 
@@ -77,7 +77,7 @@ export function readDirectory(path: string, acceptLoss: boolean): DirectoryState
     );
   const stored = { ...newest.load(), others: others.map(loadOnce) };
   for (const { damage } of others) {
-    if (damage !== null) complain(`warning: ${damage}; ${stored.directory} is read instead`);
+    if (damage !== null) printError(`warning: ${damage}; ${stored.directory} is read instead`);
   }
   // An intact log may have lagged behind a majority.
   const isMostDamaged = found.filter(damaged).length > found.length / 2;
@@ -89,7 +89,7 @@ export function readDirectory(path: string, acceptLoss: boolean): DirectoryState
   if (!acceptLoss) {
     throw new Error(`${loss}; expected an intact member's directory, or --accept-loss`);
   }
-  complain(`warning: ${loss}`);
+  printError(`warning: ${loss}`);
   return stored;
 }
 

@@ -3,7 +3,7 @@ import { noBytes, prefixInterval } from "../../../node/src/store/bytes.ts";
 import { type Keyspace, visitKeys } from "../../../node/src/store/keyspace.ts";
 import { StoredVersion } from "../../../node/src/store/storedValues.ts";
 import type { Version } from "../../../node/src/store/version.ts";
-import { complain } from "../../lib/terminal.ts";
+import { printError } from "../../lib/terminal.ts";
 import type { DirectoryState } from "./directory.ts";
 import { readValue } from "./directoryValues.ts";
 import { base64, type SavedKey } from "./file.ts";
@@ -44,7 +44,7 @@ export function listKeys(
         `${loss}: ${damaged.slice(0, namedMax).join(", ")}${more}; expected a folder that also has another member's directory, or --accept-loss`,
       );
     }
-    complain([`warning: ${loss}; left out:`, ...damaged].join("\n"));
+    printError([`warning: ${loss}; left out:`, ...damaged].join("\n"));
   }
   return {
     length: intact.length,

@@ -152,7 +152,7 @@ const grown = z.int().transform((n) => n + 1);
 
 test.each([
   [() => service("No", {}), '"No" is not a valid service name'],
-  [() => service("a", { params: table(z.string()) }), '"params" is what every command has itself'],
+  [() => service("a", { params: table(z.string()) }), '"params" is reserved'],
   [() => service("a", {}).query("GET lots" as "GET /lots", () => 1), '"GET lots" is not a route'],
   [
     () =>

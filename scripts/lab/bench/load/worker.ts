@@ -3,7 +3,7 @@
  * program. Takes one `LoadTask` from its parent and sends back the result.
  */
 
-import { complain } from "../../../lib/terminal.ts";
+import { printError } from "../../../lib/terminal.ts";
 import { type ClosedLoopOptions, runClosedLoop } from "./closedLoop.ts";
 import { runEtcdLoad } from "./etcd/load.ts";
 import type { EtcdLoadOptions } from "./etcd/workloads.ts";
@@ -20,7 +20,7 @@ process.once("message", (order: LoadTask) => {
   runTask(order).then(
     (result) => process.send?.(result, undefined, undefined, () => process.exit(0)),
     (error: unknown) => {
-      complain(String(error));
+      printError(String(error));
       process.exit(1);
     },
   );

@@ -3,7 +3,7 @@ import { copyFileSync, globSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { makeFolder } from "../../../../node/src/folder.ts";
 import { reasonOf } from "../../../lib/failure.ts";
-import { complain } from "../../../lib/terminal.ts";
+import { printError } from "../../../lib/terminal.ts";
 import type { AdaptNode } from "../../../local/context.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
@@ -69,7 +69,7 @@ export async function withClusters(
 
 /** The steps of each start would bury the results. Only lines about a process that ended name its log. */
 function reportExits(line: string): void {
-  if (line.includes(".log")) complain(line);
+  if (line.includes(".log")) printError(line);
 }
 
 async function copyLogs(dataDir: string, logDir: string): Promise<void> {

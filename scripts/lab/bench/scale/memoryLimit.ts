@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { reasonOf } from "../../../lib/failure.ts";
-import { complain } from "../../../lib/terminal.ts";
+import { printError } from "../../../lib/terminal.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import type { AdaptNode } from "../../../local/context.ts";
 
@@ -97,5 +97,5 @@ async function removeCgroup(directory: string): Promise<void> {
     }
   };
   if (await pollUntil(isRemoved, removeTimeoutMs)) return;
-  complain(`the cgroup ${directory} is left behind (${reason}); remove it with rmdir`);
+  printError(`the cgroup ${directory} is left behind (${reason}); remove it with rmdir`);
 }

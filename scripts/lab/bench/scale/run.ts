@@ -2,7 +2,7 @@
 import { statfsSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf, StartError } from "../../../lib/failure.ts";
-import { complain } from "../../../lib/terminal.ts";
+import { printError } from "../../../lib/terminal.ts";
 import { type Cluster, type ClustersOptions, withClusters } from "./clusters.ts";
 import {
   measureEndurance,
@@ -56,11 +56,11 @@ export async function runScale(options: ScaleOptions): Promise<ScaleFigures> {
     ...(etcd === null ? ["etcd is not on the PATH, so this cluster is measured alone."] : []),
     ...(size < 1 ? [`Sizes are ${size} of those that the goals are set for.`] : []),
   ];
-  for (const note of notes) complain(note);
+  for (const note of notes) printError(note);
   const results: ScaleFigures[] = [];
   for (const part of parts) {
     const result = await runPart(part, options);
-    complain(`\n${formatScale(result)}\n`);
+    printError(`\n${formatScale(result)}\n`);
     results.push(result);
   }
   return {
@@ -83,7 +83,7 @@ async function runPart(part: Part, options: ScaleOptions): Promise<ScaleFigures>
     warmUpSeconds: options.warmUp,
     record: ({ side }, row, value, caveat = null) => figures.push({ row, side, value, caveat }),
     announce: ({ name }, step) =>
-      complain(`${process.uptime().toFixed(0).padStart(4)} s  ${part}, ${name}: ${step}`),
+      printError(`${process.uptime().toFixed(0).padStart(4)} s  ${part}, ${name}: ${step}`),
     note: (text) => notes.push(`${part}: ${text}`),
     countFailedCalls({ name }, reason, count) {
       const description = `calls to ${name} failed (${reason})`;

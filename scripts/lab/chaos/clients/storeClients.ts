@@ -20,7 +20,7 @@ export type StoreEvidence = StoreHistory &
   Pick<Changes, "wrong"> & {
     readonly leases: readonly Lease[];
     /** Why the watches may have missed something; `null`: they saw everything. */
-    readonly untold: string | null;
+    readonly watchGap: string | null;
   };
 
 export type StoreClientOptions = {
@@ -96,16 +96,24 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
     watchedRevision: () => Math.min(...followers.map((follower) => follower.lastRevision())),
     async settled() {
       await Promise.all(clients);
-      let finalCheck: FinalCheck = { haveLeasesExpired: false, untold: null };
+      let finalCheck: FinalCheck = { haveLeasesExpired: false, watchGap: null };
       await pollUntil(async () => {
         finalCheck = await checkFinalState(nodes, followers);
-        return finalCheck.haveLeasesExpired && finalCheck.untold === null;
+        return finalCheck.haveLeasesExpired && finalCheck.watchGap === null;
       }, settleMs);
       stopping.abort();
       await Promise.all(watching);
       const { operations, refused, leases } = state;
       const { observed, wrong } = changes;
-      return { prefix, operations, refused, leases, observed, wrong, untold: finalCheck.untold };
+      return {
+        prefix,
+        operations,
+        refused,
+        leases,
+        observed,
+        wrong,
+        watchGap: finalCheck.watchGap,
+      };
     },
   };
 }
@@ -113,7 +121,7 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
 type FinalCheck = {
   readonly haveLeasesExpired: boolean;
   /** Why the watches may have missed something; `null`: they saw everything. */
-  readonly untold: string | null;
+  readonly watchGap: string | null;
 };
 
 /** Reads from the first node that answers. */
@@ -133,11 +141,11 @@ async function checkFinalState(
         seen === undefined
           ? null
           : `the watch of ${nodes[behind]?.name} received events up to revision ${seen} of ${revision}`;
-      return { haveLeasesExpired: leases.length === 0, untold: watchGap };
+      return { haveLeasesExpired: leases.length === 0, watchGap };
     }
     reasons.push(`${name} could not be asked for the newest revision (${reply.error})`);
   }
-  return { haveLeasesExpired: false, untold: reasons.join("; ") };
+  return { haveLeasesExpired: false, watchGap: reasons.join("; ") };
 }
 
 async function transact(state: ClientState, name: string, random: Random): Promise<void> {

@@ -9,7 +9,7 @@ import { findLeaseViolations } from "./leases.ts";
 import { findStoreViolations } from "./storeHistory.ts";
 
 export function checkTransactions(store: StoreEvidence): Findings {
-  const { untold: watchGap, observed, operations } = store;
+  const { watchGap, observed, operations } = store;
   if (watchGap === null) return onlyViolations(findStoreViolations(store));
   const last = Math.max(0, ...observed.keys());
   const seen = operations.filter(({ output }) => (output?.revision ?? 0) <= last);
@@ -25,12 +25,12 @@ export function checkTransactions(store: StoreEvidence): Findings {
   };
 }
 
-export function checkWatches({ wrong, untold: watchGap }: StoreEvidence): Findings {
+export function checkWatches({ wrong, watchGap }: StoreEvidence): Findings {
   return { violations: wrong, unknown: watchGap === null ? [] : [watchGap] };
 }
 
 export function checkLeases(store: StoreEvidence): Findings {
-  const { leases, untold: watchGap } = store;
+  const { leases, watchGap } = store;
   const broken = findLeaseViolations(leases, store, Number.POSITIVE_INFINITY);
   if (watchGap === null) return onlyViolations(broken);
   // The other broken leases ended late, or never: the watches may have missed the end.

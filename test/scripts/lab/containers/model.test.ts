@@ -73,14 +73,14 @@ type Model = {
   readonly networks: Readonly<Record<string, unknown>>;
 };
 
-const place = createContainerLayout({
+const layout = createContainerLayout({
   dataDir: "/run",
   nodeCount: 4,
   basePort: 20_000,
   sockets: "/run/s",
 });
 const options = {
-  place,
+  layout,
   project: "p",
   user: "0:0",
   nodeEnvironment: { CHECKPOINT_MS: "500" },

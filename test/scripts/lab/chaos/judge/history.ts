@@ -93,7 +93,7 @@ export const good: Evidence = {
     leases: [],
     observed: new Map(),
     wrong: [],
-    untold: null,
+    watchGap: null,
   },
   longReads: [],
   flags: [],

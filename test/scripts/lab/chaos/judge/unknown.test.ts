@@ -74,11 +74,11 @@ test("revisions that the watches did not receive are unknown, not violations", (
   const lease = { name: "lease 1", keys: ["a"], keptUntil: 5 };
   const store = { ...good.store, operations: [answered], leases: [lease] };
   expect(judge({ ...good, store }).findings).toHaveLength(2);
-  const untold = "the watch of node2 received events up to revision 0 of 9";
-  expect(unknownIn({ store: { ...store, untold } })).toEqual([
-    `transactions linearizable: 1 of the transactions, after revision 0, which no watch reported: ${untold}`,
-    `watches tell each revision once: ${untold}`,
-    `leases keep their time, and end at once: the end of 1 of the leases, which no watch reported: ${untold}`,
+  const watchGap = "the watch of node2 received events up to revision 0 of 9";
+  expect(unknownIn({ store: { ...store, watchGap } })).toEqual([
+    `transactions linearizable: 1 of the transactions, after revision 0, which no watch reported: ${watchGap}`,
+    `watches tell each revision once: ${watchGap}`,
+    `leases keep their time, and end at once: the end of 1 of the leases, which no watch reported: ${watchGap}`,
   ]);
 });
 
