@@ -3,7 +3,7 @@
  *
  * The cost of these calls limits the cluster's throughput. Only the usual form is handled here: a path without
  * parameters or query, and a body of known, bounded length. All others go through the router. Both ways use
- * `callCommand` and `answerProblem`, so their responses are the same.
+ * `callCommand` and `problemResponse`, so their responses are the same.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AnyService } from "../framework/anyService.ts";

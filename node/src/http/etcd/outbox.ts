@@ -25,7 +25,7 @@ export type Outbox = Required<Pick<ResponseStream<unknown>, "send" | "sendLong" 
 const streamBudget = createResponseBudget({
   bytesMax: 32 * 1_024 * 1_024,
   waitingMax: 10_000,
-  takeMs: 4_000,
+  stallTimeoutMs: 4_000,
 });
 
 export function createOutbox(transport: Transport, budget = streamBudget): Outbox {

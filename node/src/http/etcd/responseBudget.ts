@@ -26,7 +26,7 @@ export type BudgetLimits = {
   readonly bytesMax: number;
   readonly waitingMax: number;
   /** Time in which a client must read part of its response while others wait. */
-  readonly takeMs: number;
+  readonly stallTimeoutMs: number;
 };
 
 type ConsumerProgress = { progress: number | null; sinceMs: number };
@@ -39,7 +39,7 @@ type Waiter = {
 export function createResponseBudget({
   bytesMax,
   waitingMax,
-  takeMs: stallTimeoutMs,
+  stallTimeoutMs,
 }: BudgetLimits): ResponseBudget {
   const consumers = new Map<ResponseConsumer, ConsumerProgress>();
   const waiting = new Set<Waiter>();
@@ -115,7 +115,7 @@ export function createResponseBudget({
 const rangeBudget = createResponseBudget({
   bytesMax: 48 * 1_024 * 1_024,
   waitingMax: 1_000,
-  takeMs: 4_000,
+  stallTimeoutMs: 4_000,
 });
 
 /** Smaller responses do not count towards the budget: other limits apply to them. */

@@ -7,7 +7,7 @@ import { httpLimits } from "../../../../node/src/http/server.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { host, start } from "../wire.ts";
 
-const limits = { bytesMax: 10, waitingMax: 2, takeMs: 60_000 };
+const limits = { bytesMax: 10, waitingMax: 2, stallTimeoutMs: 60_000 };
 const { signal: never } = new AbortController();
 
 /** @param progress returns the client's progress each time that it is checked */
@@ -64,7 +64,7 @@ test("a response whose wait is aborted, or that has too many ahead of it, is ref
 });
 
 test("an idle reader is disconnected while others wait, and one that makes progress is not", async () => {
-  const room = createResponseBudget({ ...limits, takeMs: 20 });
+  const room = createResponseBudget({ ...limits, stallTimeoutMs: 20 });
   let taken = 0;
   const reading = client(() => {
     taken += 1;

@@ -12,11 +12,11 @@ const keyCount = 2_500;
 const range = { key: base64("k"), range_end: base64("l") };
 
 /** A store whose keys are all deleted in one revision, and room for one watch's events of it. */
-async function open(takeMs: number) {
+async function open(stallTimeoutMs: number) {
   const store = loneStore();
   const { service } = fixture({ store });
   const { ask } = client({ store });
-  const room = createResponseBudget({ bytesMax: 1, waitingMax: 10, takeMs });
+  const room = createResponseBudget({ bytesMax: 1, waitingMax: 10, stallTimeoutMs });
   for (let from = 0; from < keyCount; from += 100) {
     const keys = Array.from({ length: 100 }, (_, at) => base64(`k${from + at}`));
     await ask("etcdserverpb.KV/Txn", { success: keys.map((key) => ({ request_put: { key } })) });

@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { createConnectionLimit } from "../../../../node/src/http/load/connectionLimit.ts";
 
 /** Connections that arrive one after another. `cut` returns the positions of those that were closed to make room. */
-function open(askMs: number, addresses: readonly string[], connectionsMax = 10_000) {
+function open(graceMs: number, addresses: readonly string[], connectionsMax = 10_000) {
   const counted: string[] = [];
-  const places = createConnectionLimit(connectionsMax, askMs, (name) => void counted.push(name));
+  const places = createConnectionLimit(connectionsMax, graceMs, (name) => void counted.push(name));
   const sockets = addresses.map((remoteAddress, remotePort) => {
     const socket = Object.defineProperties(new Socket(), {
       remoteAddress: { value: remoteAddress },

@@ -49,7 +49,7 @@ test("an aborted request is not run", async () => {
   const { done, ask } = crowd();
   const leaving = new AbortController();
   const first = ask("home", "root");
-  const left = expect(ask("home", "anna", leaving.signal)).rejects.toThrow("too late");
+  const left = expect(ask("home", "anna", leaving.signal)).rejects.toThrow("expired in the queue");
   leaving.abort();
   await Promise.all([first, left]);
   expect(done).toEqual(["root@home"]);

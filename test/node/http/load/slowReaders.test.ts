@@ -45,7 +45,7 @@ test("a client that pipelines too many requests without reading is disconnected"
 });
 
 test("a client that reads its responses may pipeline any number of requests", async () => {
-  const limits = { ...httpLimits, aheadMax: 8, checkMs: 5, takeMs: 10 };
+  const limits = { ...httpLimits, aheadMax: 8, checkMs: 5, readTimeoutMs: 10 };
   const { open, counted } = await start({}, { limits });
   const socket = await open();
   for (let round = 1; round <= 20; round += 1) {
@@ -57,7 +57,7 @@ test("a client that reads its responses may pipeline any number of requests", as
 });
 
 test("a client that does not read a response in time is disconnected", async () => {
-  const limits = { ...httpLimits, takeMs: 40, checkMs: 10 };
+  const limits = { ...httpLimits, readTimeoutMs: 40, checkMs: 10 };
   const { open, counted } = await start(bulky, { limits });
   const [greedy, patient] = [await open(), await open()];
   const closed = once(greedy, "close");
@@ -72,7 +72,7 @@ test("a client that does not read a response in time is disconnected", async () 
 
 test("a slow call does not count as a stalled client", async () => {
   const { service, arrived, letGo } = held();
-  const limits = { ...httpLimits, takeMs: 1, checkMs: 5 };
+  const limits = { ...httpLimits, readTimeoutMs: 1, checkMs: 5 };
   const { open, counted } = await start(service, { limits });
   const [socket, other] = [await open(), await open()];
   socket.write(increment("/increment"));

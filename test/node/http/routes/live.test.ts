@@ -135,7 +135,7 @@ test("a stopping node closes all streams with code 1001", async () => {
 });
 
 test("a stream is not closed with the idle connections", async () => {
-  const limits = { ...httpLimits, connectionsMax: 2, askMs: 0 };
+  const limits = { ...httpLimits, connectionsMax: 2, firstRequestMs: 0 };
   const { server, counted } = await node({ limits });
   const socket = connect(server.port);
   await next(socket);
