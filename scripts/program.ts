@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { Command } from "commander";
 import { commandGroups, commands } from "./commands/table.ts";
 import { exitCodes, type Result, runAndReport, UsageError } from "./lib/command.ts";
-import { reasonOf } from "./lib/failure.ts";
+import { describeError } from "./lib/failure.ts";
 
 /** @returns the exit code */
 export function run(args: readonly string[]): Promise<number> {
@@ -38,7 +38,7 @@ function unknownCommand(name: string): string {
   try {
     program.parse([name], { from: "user" });
   } catch (error) {
-    const [, meant] = /Did you mean (?:one of )?(.*)\?\)/.exec(reasonOf(error)) ?? [];
+    const [, meant] = /Did you mean (?:one of )?(.*)\?\)/.exec(describeError(error)) ?? [];
     if (meant !== undefined) return `there is no command ${name}: did you mean ${meant}?`;
   }
   return `there is no command ${name}; expected one of ${[...commands.keys()].join(", ")}`;

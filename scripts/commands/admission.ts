@@ -8,7 +8,7 @@ import { folder, httpUrl } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { admit } from "../target/admit.ts";
 import { findMember } from "../target/find.ts";
-import { guestSocket, layoutOf } from "../target/layout.ts";
+import { createLayout, guestSocket } from "../target/layout.ts";
 import { type ClusterOptions, withClusterOptions, withUrlArgument } from "../target/options.ts";
 import { readRecord } from "../target/record.ts";
 
@@ -70,7 +70,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 
 /** Outside of CVMs, only the local cluster has a guest agent. */
 function suggestAgent(dataDir: string): string {
-  const record = readRecord(layoutOf(dataDir).record);
+  const record = readRecord(createLayout(dataDir).record);
   const [node] = record?.nodes ?? [];
   if (record === null || node === undefined) return "expected a CVM, or --agent";
   const socket = guestSocket(record.socketDir, `node${node.number}`);

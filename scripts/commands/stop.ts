@@ -6,7 +6,7 @@ import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { stopRecorded } from "../local/stopRecorded.ts";
 import { endWorkloads } from "../local/workloads.ts";
 import { findComposeProjects } from "../target/find.ts";
-import { layoutOf } from "../target/layout.ts";
+import { createLayout } from "../target/layout.ts";
 
 export function command(): Command {
   return newCommand({
@@ -20,7 +20,7 @@ export function command(): Command {
 
 export async function main(args: readonly string[]): Promise<Result> {
   const parsed = command().parse(args, { from: "user" }).opts<{ dataDir: string }>();
-  const layout = layoutOf(parsed.dataDir);
+  const layout = createLayout(parsed.dataDir);
   const { dataDir } = layout;
   const projects = await findComposeProjects(parsed);
   const ended = (await stopRecorded(layout)).map(({ name, pid }) => ({ name, pid }));

@@ -10,7 +10,7 @@ import { factory } from "../contracts/factory.ts";
 import { workloadsBytecode } from "../contracts/workloads.bytecode.ts";
 import { withSigner } from "../lib/arguments.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
-import { reasonOf } from "../lib/failure.ts";
+import { describeError } from "../lib/failure.ts";
 import { viemAt } from "../lib/viem.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
@@ -117,7 +117,9 @@ async function resolveContract(
     );
     return { contract: contract as Address, rpc, isLocal };
   } catch (error) {
-    throw new UsageError(`expected --contract and --rpc, or a local cluster: ${reasonOf(error)}`);
+    throw new UsageError(
+      `expected --contract and --rpc, or a local cluster: ${describeError(error)}`,
+    );
   }
 }
 

@@ -1,7 +1,7 @@
 /** Reads the identities of future members from their guest agents, with the same key derivation as the node. */
 import type { Log } from "../../node/src/runtime/ports.ts";
 import { type Enclave, openEnclave } from "../../node/src/tee/own/enclave.ts";
-import { reasonOf } from "../lib/failure.ts";
+import { describeError } from "../lib/failure.ts";
 
 export type AgentAddress = {
   /** The token's name, for people. */
@@ -40,7 +40,7 @@ async function readCandidate(
   timeoutMs: number,
 ): Promise<Candidate> {
   const enclave = await openCandidateEnclave({ endpoint, timeoutMs }).catch((error) => {
-    throw new Error(`${name}: ${reasonOf(error)}`, { cause: error });
+    throw new Error(`${name}: ${describeError(error)}`, { cause: error });
   });
   const { wallet, kmsRoot, appId, composeHash } = enclave;
   return { name, wallet: wallet.address, kmsRoot, appId, composeHash };

@@ -1,5 +1,5 @@
 /** A cluster that was started for faults, and its own evidence of the run. */
-import { reasonOf } from "../lib/failure.ts";
+import { describeError } from "../lib/failure.ts";
 import type { DiskConditions } from "./diskFaults/conditions.ts";
 import type { FaultInjector } from "./faultInjector.ts";
 
@@ -80,7 +80,7 @@ export type Unobserved = {
 };
 
 export function unseen(error: unknown): Unobserved {
-  return { unseen: reasonOf(error) };
+  return { unseen: describeError(error) };
 }
 
 export type Election = {

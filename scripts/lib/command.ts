@@ -3,7 +3,7 @@
  * errors, and end.
  */
 import { Command, Help } from "commander";
-import { reasonOf } from "./failure.ts";
+import { describeError } from "./failure.ts";
 import { printError, printJson, printLine, reserveStdout } from "./terminal.ts";
 
 export const exitCodes = {
@@ -138,7 +138,7 @@ export async function runAndReport(
     await rest;
     return exitCode;
   } catch (error) {
-    printError(`error: ${reasonOf(error)}`);
+    printError(`error: ${describeError(error)}`);
     return exitCodes.notDone;
   }
 }
@@ -148,7 +148,7 @@ export async function catchToResult(work: () => Promise<Result>): Promise<Result
   try {
     return await work();
   } catch (error) {
-    const reason = reasonOf(error);
+    const reason = describeError(error);
     if (error instanceof HelpWanted) {
       return { exitCode: exitCodes.done, document: { help: reason }, text: reason };
     }

@@ -8,7 +8,7 @@ export class ChangeError extends Error {
   override readonly name: string = "ChangeError";
 }
 
-export function reasonOf(error: unknown): string {
+export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code = "", path, syscall, message } = error as NodeJS.ErrnoException;
   const { [code]: words } = systemErrors;

@@ -1,14 +1,15 @@
 /** Reads a file that is named on the command line. */
 import { readText } from "../../node/src/textFile.ts";
 import { UsageError } from "./command.ts";
-import { reasonOf } from "./failure.ts";
+import { describeError } from "./failure.ts";
 
 /** @param option named before the problem @throws UsageError with the file's name */
 export function readGivenText(file: string, option?: string): string {
   try {
     return readText(file);
   } catch (error) {
-    const problem = option === undefined ? reasonOf(error) : `${option} ${reasonOf(error)}`;
+    const problem =
+      option === undefined ? describeError(error) : `${option} ${describeError(error)}`;
     throw new UsageError(problem, { cause: error });
   }
 }

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { decodeText } from "../../node/src/textFile.ts";
 import { UsageError } from "./command.ts";
-import { reasonOf } from "./failure.ts";
+import { describeError } from "./failure.ts";
 import { printLine } from "./terminal.ts";
 
 /** @returns 32 bytes as 0x-hex; a new key if there is no such file @throws UsageError */
@@ -16,7 +16,7 @@ export async function loadOrCreateKey(file: string): Promise<string> {
   } catch (error) {
     if (error instanceof UsageError) throw error;
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") {
-      throw new UsageError(`--key ${file}: ${reasonOf(error)}`);
+      throw new UsageError(`--key ${file}: ${describeError(error)}`);
     }
   }
   const key = `0x${randomBytes(32).toString("hex")}`;

@@ -9,7 +9,7 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { makeFolder } from "../../node/src/folder.ts";
-import { reasonOf, StartError } from "./failure.ts";
+import { describeError, StartError } from "./failure.ts";
 import { printError } from "./terminal.ts";
 
 export type NpmProgram = {
@@ -40,7 +40,7 @@ export async function npmProgram(
     await fetchInto(folder, `${source}@${version}`);
   } catch (error) {
     const { stderr = "" } = error as { readonly stderr?: string };
-    const [reason = reasonOf(error)] = stderr.match(/(?<=^npm error )(?!code ).+/m) ?? [];
+    const [reason = describeError(error)] = stderr.match(/(?<=^npm error )(?!code ).+/m) ?? [];
     throw new StartError(`${source} ${version} cannot be fetched (${reason}); ${remedy}`, {
       cause: error,
     });

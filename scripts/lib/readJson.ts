@@ -2,7 +2,7 @@
 
 import type { z } from "zod";
 import { parseJsonText } from "../../node/src/textFile.ts";
-import { reasonOf } from "./failure.ts";
+import { describeError } from "./failure.ts";
 
 export type ParseResult<Value> =
   | { readonly ok: true; readonly value: Value }
@@ -16,7 +16,7 @@ export function readJson<Value>(text: string, schema: z.ZodType<Value>): ParseRe
   try {
     content = parseJsonText(text);
   } catch (error) {
-    return { ok: false, problem: reasonOf(error) };
+    return { ok: false, problem: describeError(error) };
   }
   const parsed = schema.safeParse(content);
   if (parsed.success) return { ok: true, value: parsed.data };

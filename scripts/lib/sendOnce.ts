@@ -15,7 +15,7 @@ import {
   RpcRefusal,
 } from "../../node/src/chain/endpoints/rpc.ts";
 import { unreachable } from "../../node/src/chain/errors.ts";
-import { reasonOf } from "./failure.ts";
+import { describeError } from "./failure.ts";
 
 /** A transaction for a development chain to sign. */
 type Unsigned = {
@@ -54,7 +54,7 @@ export async function sendOnce(rpc: Endpoint, transaction: Hex | Unsigned): Prom
     }
     const which = isSigned ? Hash.keccak256(transaction) : `of ${transaction.from}`;
     const doubt = `the transaction ${which} may be mined all the same: look for it before you run this again`;
-    const reason = reasonOf(error).replace("the chain cannot be reached: ", "");
+    const reason = describeError(error).replace("the chain cannot be reached: ", "");
     throw unreachable(`${reason}; ${doubt}`, { cause: error });
   }
 }

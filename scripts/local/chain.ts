@@ -2,7 +2,7 @@
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { Service } from "../lib/supervisor.ts";
 import type { Layout } from "../target/layout.ts";
-import { chainPortOf, host } from "../target/ports.ts";
+import { getChainPort, host } from "../target/ports.ts";
 import type { Programs } from "./programs.ts";
 
 export type ChainOptions = {
@@ -19,7 +19,7 @@ const keptStates = 256;
 
 export function chainService(programs: Programs, layout: Layout, options: ChainOptions): Service {
   const { basePort, blockTimeSeconds } = options;
-  const args = ["--host", host, "--port", String(chainPortOf(basePort)), "--quiet"];
+  const args = ["--host", host, "--port", String(getChainPort(basePort)), "--quiet"];
   args.push("--state", layout.chainState, "--state-interval", String(stateIntervalSeconds));
   args.push("--prune-history", String(keptStates));
   if (blockTimeSeconds !== null) args.push("--block-time", String(blockTimeSeconds));

@@ -4,18 +4,18 @@ import { makeFolder } from "../../node/src/folder.ts";
 import { StorageError } from "../../node/src/storage/faults.ts";
 import { lockDirectory } from "../../node/src/storage/lock.ts";
 import type { Command } from "../lib/child.ts";
-import { reasonOf, StartError } from "../lib/failure.ts";
+import { describeError, StartError } from "../lib/failure.ts";
 import { identifyProcess } from "../lib/identity.ts";
 import { createSupervisor, type Supervisor } from "../lib/supervisor.ts";
 import {
   createDirectories,
+  createLayout,
   type Layout,
-  layoutOf,
   makeSocketDir,
   removeData,
   removeTemporarySockets,
 } from "../target/layout.ts";
-import { portsInUse, portsOf, requireFree } from "../target/ports.ts";
+import { getPorts, portsInUse, requireFree } from "../target/ports.ts";
 import { type ClusterRecord, nodeNumbers, readRecord, writeRecord } from "../target/record.ts";
 import { repairChainState } from "./chain/chainState.ts";
 import type { FaultInjection } from "./control/injectors.ts";
@@ -64,7 +64,7 @@ export type Context = {
  * @throws StartError
  */
 export async function prepare(options: ClusterOptions): Promise<Context> {
-  const layout = layoutOf(options.dataDir);
+  const layout = createLayout(options.dataDir);
   const programs = await findPrograms(options.anvil);
   requireStopped(readExistingRecord(layout, options), layout);
   const [made] = await makeFolder(layout.dataDir);
@@ -102,7 +102,7 @@ async function createContext(
   // A fresh start discards the data, but keeps the ports.
   const { basePort = fresh ? existing?.basePort : undefined } = options;
   const plan = planCluster({ ...options, basePort }, fresh ? null : existing, layout);
-  const ports = portsOf(plan.basePort, nodeNumbers(plan));
+  const ports = getPorts(plan.basePort, nodeNumbers(plan));
   await requireFree(portsInUse(ports), "stop what listens there, or choose another --base-port");
   if (fresh) removeData(layout);
 
@@ -122,7 +122,7 @@ async function createContext(
   const supervisor = createSupervisor({
     changed: () => {
       update({ processes: supervisor.processes() }).catch((error: unknown) =>
-        report(`cannot write ${layout.record}: ${reasonOf(error)}`),
+        report(`cannot write ${layout.record}: ${describeError(error)}`),
       );
     },
     report,

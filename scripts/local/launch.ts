@@ -5,7 +5,7 @@
  * the TDX hardware.
  */
 
-import { reasonOf, StartError } from "../lib/failure.ts";
+import { describeError, StartError } from "../lib/failure.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../target/addresses.ts";
 import { controlSocket, removeTemporarySockets } from "../target/layout.ts";
 import { nodeNumbers } from "../target/record.ts";
@@ -48,7 +48,9 @@ export async function startCluster(
     return await Promise.race([startAll(context, cleanups, stop), abandoned]);
   } catch (error) {
     await stop();
-    throw error instanceof StartError ? error : new StartError(reasonOf(error), { cause: error });
+    throw error instanceof StartError
+      ? error
+      : new StartError(describeError(error), { cause: error });
   }
 }
 

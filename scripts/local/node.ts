@@ -1,12 +1,12 @@
 /** One node of the cluster as a process: its environment, and whether it serves. */
 import { z } from "zod";
 import { compileCacheEnvironment } from "../lib/compileCache.ts";
-import { reasonOf } from "../lib/failure.ts";
+import { describeError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
 import type { Service } from "../lib/supervisor.ts";
 import { localRpcUrl, nodeName, nodeUrl, type UrlSettings } from "../target/addresses.ts";
 import { attestationRoot, guestSocket, type Layout } from "../target/layout.ts";
-import { host, nodePortsOf, pccsPortOf } from "../target/ports.ts";
+import { getNodePorts, getPccsPort, host } from "../target/ports.ts";
 import { get } from "../target/request.ts";
 import type { Programs } from "./programs.ts";
 
@@ -39,7 +39,7 @@ const problemSchema = z.object({ detail: z.string() });
 export function nodeService(programs: Programs, layout: Layout, options: NodeOptions): Service {
   const { number, basePort } = options;
   const name = nodeName(number);
-  const { http, peer } = nodePortsOf(basePort, number);
+  const { http, peer } = getNodePorts(basePort, number);
   const env = {
     ...compileCacheEnvironment,
     ...mallocEnvironment,
@@ -76,7 +76,7 @@ export function nodeService(programs: Programs, layout: Layout, options: NodeOpt
 function trustEnvironment(basePort: number, socketDir: string): Readonly<Record<string, string>> {
   return {
     ATTESTATION_ROOT: attestationRoot(socketDir),
-    PCCS_URL: `http://${host}:${pccsPortOf(basePort)}`,
+    PCCS_URL: `http://${host}:${getPccsPort(basePort)}`,
   };
 }
 
@@ -108,6 +108,6 @@ export async function checkHealth(url: string, timeoutMs = healthTimeoutMs): Pro
     const problem = readJson(text, problemSchema);
     return { responded: true, trouble: problem.ok ? problem.value.detail : `status ${status}` };
   } catch (error) {
-    return { responded: false, trouble: `does not answer (${reasonOf(error)})` };
+    return { responded: false, trouble: `does not answer (${describeError(error)})` };
   }
 }

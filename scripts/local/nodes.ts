@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { StartError } from "../lib/failure.ts";
 import { pollUntil } from "../lib/wait.ts";
 import { nodeName, nodeUrl } from "../target/addresses.ts";
-import { pccsPortOf } from "../target/ports.ts";
+import { getPccsPort } from "../target/ports.ts";
 import { agentsService, areAgentsListening } from "./agents.ts";
 import type { Context } from "./context.ts";
 import { nodeService, serves, whyNotServing } from "./node.ts";
@@ -43,7 +43,7 @@ export async function startAgents(
   const { socketDir, basePort } = context.record();
   const nodes = numbers.map(nodeName);
   // All devices are of one model, so the first process serves the collateral for later ones too.
-  const pccsPort = service === agentsName ? pccsPortOf(basePort) : null;
+  const pccsPort = service === agentsName ? getPccsPort(basePort) : null;
   const agents = { service, socketDir, nodes, pccsPort };
   await supervisor.start(agentsService(programs, layout, agents));
   await waitUntilReachable(context, service, () => areAgentsListening(agents));

@@ -1,6 +1,6 @@
 /** The set-up of a start: the contract, and its record of each node. */
 
-import { reasonOf, StartError } from "../lib/failure.ts";
+import { describeError, StartError } from "../lib/failure.ts";
 import { localRpcUrl, nodeName } from "../target/addresses.ts";
 import { guestSocket } from "../target/layout.ts";
 import type { ClusterRecord, RecordedNode } from "../target/record.ts";
@@ -44,7 +44,7 @@ async function runSetUp(context: Context, setUp: SetUp): Promise<Deployment> {
     return await setUp(buildSetUpRequest(context));
   } catch (error) {
     const remedy = deployment === null ? "" : "; --fresh starts over without the data";
-    throw new StartError(`set-up: ${reasonOf(error)}${remedy}`, { cause: error });
+    throw new StartError(`set-up: ${describeError(error)}${remedy}`, { cause: error });
   }
 }
 

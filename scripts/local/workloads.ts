@@ -6,7 +6,7 @@ import {
 } from "../../node/src/services/deployments/member/containers.ts";
 import { findWorkloadHost } from "../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { removeGuards } from "../../node/src/services/deployments/member/guard.ts";
-import { reasonOf } from "../lib/failure.ts";
+import { describeError } from "../lib/failure.ts";
 import { nodeName, nodeUrl } from "../target/addresses.ts";
 import type { Layout } from "../target/layout.ts";
 import { readRecord } from "../target/record.ts";
@@ -42,7 +42,7 @@ export async function endWorkloads(layout: Layout, only?: number): Promise<reado
   try {
     return (await Promise.all(ended)).flat();
   } catch (error) {
-    throw new Error(`containers of its deployments may still run: ${reasonOf(error)}`, {
+    throw new Error(`containers of its deployments may still run: ${describeError(error)}`, {
       cause: error,
     });
   }

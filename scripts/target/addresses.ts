@@ -1,5 +1,5 @@
 /** The names and URLs of a local cluster's nodes and chain. */
-import { chainPortOf, host, nodePortsOf } from "./ports.ts";
+import { getChainPort, getNodePorts, host } from "./ports.ts";
 import type { ClusterRecord } from "./record.ts";
 
 /** The settings from which nodes' URLs follow. */
@@ -9,9 +9,9 @@ export function nodeName(number: number): string {
 }
 
 export function nodeUrl({ basePort, tls }: UrlSettings, number: number): string {
-  return `${tls ? "https" : "http"}://${host}:${nodePortsOf(basePort, number).http}`;
+  return `${tls ? "https" : "http"}://${host}:${getNodePorts(basePort, number).http}`;
 }
 
 export function localRpcUrl(basePort: number): string {
-  return `http://${host}:${chainPortOf(basePort)}`;
+  return `http://${host}:${getChainPort(basePort)}`;
 }

@@ -41,8 +41,8 @@ export async function admit(
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const der = publicKey.export({ type: "spki", format: "der" }).toString("hex");
   const proof = await proveWorkload(agent, cluster, { publicKey: der, nonce });
-  const answer = certificateSchema.parse(
+  const issued = certificateSchema.parse(
     await postPinned(url, { ...proof, user }, { pin: anyKey }),
   );
-  return { ...answer, key: privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
+  return { ...issued, key: privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
 }

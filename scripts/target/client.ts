@@ -3,13 +3,13 @@ import { DoNotRetryError } from "../../node/client/errors.ts";
 import { type Cluster, createClient } from "../../node/client/index.ts";
 import { isRetryable, readProblem } from "../../node/client/problem.ts";
 import type { Domain } from "../../node/src/services/typedCall.ts";
-import { reasonOf } from "../lib/failure.ts";
+import { describeError } from "../lib/failure.ts";
 import { createFailover, type Failover, MemberError, NoMemberError } from "./failover.ts";
 import { get } from "./request.ts";
 import { isSelfSigned } from "./tls.ts";
 import { defaultTransport } from "./transport.ts";
 
-export type Raw = { readonly body?: Uint8Array; readonly signal?: AbortSignal };
+export type TransferOptions = { readonly body?: Uint8Array; readonly signal?: AbortSignal };
 
 const statusMsMax = 5_000;
 
@@ -29,7 +29,7 @@ function explainSelfSigned(error: unknown): never {
   throw new DoNotRetryError(advice);
 }
 
-/** @param contract any other one is refused; null: takes that of the member that answers */
+/** @param contract any other one is refused; null: uses the contract of the member that responds */
 export async function domainAt(
   members: readonly string[],
   contract: string | null,
@@ -46,14 +46,14 @@ export async function domainAt(
       }
       return { chainId: chain.id, contract: chain.contract };
     } catch (cause) {
-      throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });
+      throw new MemberError(`${member}: ${describeError(cause)}`, { cause, isTemporary: false });
     }
   }
 
   return createFailover(members)
     .send(readDomain)
     .catch((cause: unknown) => {
-      throw new Error(`no member answers: ${reasonOf(cause)}`, { cause });
+      throw new Error(`no member answers: ${describeError(cause)}`, { cause });
     });
 }
 
@@ -63,38 +63,38 @@ const waitMsMax = 60_000;
 /**
  * Any request here can be repeated: it reads, or uploads a file that its content names.
  *
- * @throws Error with the first refusal, or with the reason why no member answered
+ * @throws Error with the first refusal, or with the reason why no member responded
  */
 export async function exchange(
   { failover, token }: { readonly failover: Failover; readonly token?: string | undefined },
   method: string,
   path: string,
-  { body, signal: outer }: Raw,
+  { body, signal: outer }: TransferOptions,
 ): Promise<Uint8Array> {
   const headers = token === undefined ? {} : { authorization: token };
   const init = { method, headers, ...(body && { body: Buffer.from(body) }) };
-  const [place] = path.split("?");
+  const [pathname] = path.split("?");
 
   async function transfer(member: string, signal: AbortSignal): Promise<Uint8Array> {
-    const answer = await defaultTransport
+    const result = await defaultTransport
       .fetch(new URL(path, member), { ...init, signal })
       .then(async (response) =>
         response.ok ? new Uint8Array(await response.arrayBuffer()) : readProblem(response),
       )
       .catch((cause: unknown) => {
-        throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: true });
+        throw new MemberError(`${member}: ${describeError(cause)}`, { cause, isTemporary: true });
       });
-    if (answer instanceof Uint8Array) return answer;
-    const { status, code, title, detail = title } = answer;
+    if (result instanceof Uint8Array) return result;
+    const { status, code, title, detail = title } = result;
     // Another member may have the file that this one lacks.
-    if (status === 404 || status >= 500 || isRetryable(answer)) {
+    if (status === 404 || status >= 500 || isRetryable(result)) {
       throw new MemberError(`${code}: ${detail}`, { isTemporary: status !== 404 });
     }
-    throw new Error(`${method} ${place}: ${code}: ${detail}`);
+    throw new Error(`${method} ${pathname}: ${code}: ${detail}`);
   }
 
   return failover.send(transfer, { waitMs: waitMsMax, signal: outer }).catch((cause: unknown) => {
     if (!(cause instanceof NoMemberError)) throw cause;
-    throw new Error(`${method} ${place}: ${cause.message}`, { cause });
+    throw new Error(`${method} ${pathname}: ${cause.message}`, { cause });
   });
 }

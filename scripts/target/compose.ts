@@ -4,7 +4,7 @@ import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { projectRoot } from "../lib/projectRoot.ts";
 import type { ComposeCluster } from "./cluster.ts";
 import { castEndpoint } from "./docker/cast.ts";
-import { contractOf } from "./docker/contract.ts";
+import { readContractAddress } from "./docker/contract.ts";
 import { DockerError, docker } from "./docker/docker.ts";
 import { findContainers, listProjects, paths } from "./docker/parts.ts";
 
@@ -24,7 +24,7 @@ export async function openComposeCluster(project: string): Promise<ComposeCluste
     members: nodes.map(({ environment }) => environment.get("ENDPOINT") ?? ""),
     openChain: (timeoutMs) =>
       rpcUrl === null ? castEndpoint(chain.name) : patientEndpoint(rpcUrl, timeoutMs),
-    readContract: async () => (await contractOf(nodes)).toLowerCase(),
+    readContract: async () => (await readContractAddress(nodes)).toLowerCase(),
     readRoot: async () => Buffer.from(await docker(["exec", simulator.name, "cat", rootFile])),
   };
 }

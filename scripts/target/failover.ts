@@ -48,7 +48,7 @@ export type SendOptions = {
   readonly signal?: AbortSignal | undefined;
 };
 
-const againMs = 1_000;
+const retryDelayMs = 1_000;
 
 /** @param members the best one first. A member that fails goes to the end, for later requests too. */
 export function createFailover(members: readonly string[]): Failover {
@@ -98,7 +98,7 @@ export function createFailover(members: readonly string[]): Failover {
           const reasons = new Set(failures.map(({ message }) => message));
           throw new NoMemberError([...reasons].join("; "), { cause: failures.at(-1) });
         }
-        await pause(againMs, undefined, { signal });
+        await pause(retryDelayMs, undefined, { signal });
       }
     },
   };

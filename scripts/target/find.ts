@@ -8,19 +8,19 @@
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { defaultDataDir } from "../lib/arguments.ts";
 import { UsageError } from "../lib/command.ts";
-import { ChangeError, reasonOf } from "../lib/failure.ts";
+import { ChangeError, describeError } from "../lib/failure.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { printError } from "../lib/terminal.ts";
 import { belongsTo, type ComposeCluster, type LocalCluster } from "./cluster.ts";
 import { orderByHealth } from "./health.ts";
-import { layoutOf } from "./layout.ts";
+import { createLayout } from "./layout.ts";
 import {
   type ClusterOptions,
   type LocalOptions,
   type MemberOptions,
   namedMembers,
 } from "./options.ts";
-import { host, nodePortsOf } from "./ports.ts";
+import { getNodePorts, host } from "./ports.ts";
 import { openProcessCluster } from "./processes.ts";
 import { type ClusterRecord, readRecord } from "./record.ts";
 
@@ -99,12 +99,12 @@ export async function openNamedProject(project: string, target?: string): Promis
  * @param target a node's URL or a contract's address, which the cluster must have: another may be on another chain
  */
 export function findRecord({ dataDir }: LocalOptions, target?: string): ClusterRecord | null {
-  const record = readRecord(layoutOf(dataDir).record);
+  const record = readRecord(createLayout(dataDir).record);
   if (record?.deployment == null) return null;
   if (target === undefined || target === record.deployment.contract.toLowerCase()) return record;
   const url = URL.parse(target);
   const isLoopback = url?.hostname === host || url?.hostname === "localhost";
-  const ports = record.nodes.map(({ number }) => nodePortsOf(record.basePort, number).http);
+  const ports = record.nodes.map(({ number }) => getNodePorts(record.basePort, number).http);
   return isLoopback && ports.includes(Number(url?.port)) ? record : null;
 }
 
@@ -172,7 +172,7 @@ async function requireMembersOf(contract: string, members: readonly string[]): P
 
 function notLocal(members: readonly string[], cause: unknown): UsageError {
   const problem = `${members.join(", ")} is not known as a member of a local cluster`;
-  return new UsageError(`${problem} (${reasonOf(cause)}): expected --rpc and --contract`, {
+  return new UsageError(`${problem} (${describeError(cause)}): expected --rpc and --contract`, {
     cause,
   });
 }

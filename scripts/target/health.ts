@@ -6,13 +6,13 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
-import { reasonOf } from "../lib/failure.ts";
+import { describeError } from "../lib/failure.ts";
 import { readJson } from "../lib/readJson.ts";
-import { type Answer, get } from "./request.ts";
+import { get, type TextResponse } from "./request.ts";
 
-/** Time for a member to answer `GET /health`. */
+/** Time for a member to respond to `GET /health`. */
 export const healthMsMax = 3_000;
-/** Once a member is known to be healthy, those before it in the list get this long to answer too. */
+/** Once a member is known to be healthy, those before it in the list get this long to respond too. */
 const graceMs = 500;
 /** Pause between the checks of a member that a request waits for. */
 const checkEveryMs = 2_000;
@@ -22,11 +22,11 @@ const problemSchema = z.object({ detail: z.string() });
 /** @returns why the member is unhealthy; null if it is healthy */
 export function checkHealth(member: string): Promise<string | null> {
   const url = `${member.replace(/\/+$/, "")}/health`;
-  return get(url, healthMsMax).then(readHealth, reasonOf);
+  return get(url, healthMsMax).then(readHealth, describeError);
 }
 
 /** Like `checkHealth`, for a response to `GET /health`. */
-export function readHealth({ status, text }: Pick<Answer, "status" | "text">): string | null {
+export function readHealth({ status, text }: Pick<TextResponse, "status" | "text">): string | null {
   if (status === 200) return null;
   const problem = readJson(text, problemSchema);
   return problem.ok ? printable(problem.value.detail.slice(0, 200)) : `status ${status}`;

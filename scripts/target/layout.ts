@@ -25,7 +25,7 @@ export type Layout = {
 const socketPathBytesMax = 103;
 const temporarySocketPrefix = "dstack-sockets-";
 
-export function layoutOf(dataDir: string): Layout {
+export function createLayout(dataDir: string): Layout {
   const root = resolve(dataDir);
   return {
     dataDir: root,

@@ -31,24 +31,24 @@ const chainOffset = 464;
 const pccsOffset = chainOffset + 1;
 export const basePortMax = 65_535 - pccsOffset;
 
-export function portsOf(basePort: number, numbers: readonly number[]): Ports {
+export function getPorts(basePort: number, numbers: readonly number[]): Ports {
   return {
-    chain: chainPortOf(basePort),
-    pccs: pccsPortOf(basePort),
-    nodes: numbers.map((number) => nodePortsOf(basePort, number)),
+    chain: getChainPort(basePort),
+    pccs: getPccsPort(basePort),
+    nodes: numbers.map((number) => getNodePorts(basePort, number)),
   };
 }
 
-export function chainPortOf(basePort: number): number {
+export function getChainPort(basePort: number): number {
   return basePort + chainOffset;
 }
 
 /** The port on which the simulator serves the collateral for verifying quotes. */
-export function pccsPortOf(basePort: number): number {
+export function getPccsPort(basePort: number): number {
   return basePort + pccsOffset;
 }
 
-export function nodePortsOf(basePort: number, number: number): NodePorts {
+export function getNodePorts(basePort: number, number: number): NodePorts {
   const http = basePort + number - 1;
   return { number, http, peer: http + peerOffset };
 }
@@ -102,7 +102,7 @@ async function findFreeBlock(nodeCount: number, forMs: number): Promise<number |
     // No node uses this port. It keeps others who look for a block at the same time from taking this one.
     const reserved = await listenOn(basePort + size - 1);
     if (reserved === null) continue;
-    if ((await findTaken(portsInUse(portsOf(basePort, firstNumbers(nodeCount))))).length === 0) {
+    if ((await findTaken(portsInUse(getPorts(basePort, firstNumbers(nodeCount))))).length === 0) {
       reserved.unref();
       setTimeout(() => reserved.close(), forMs).unref();
       return basePort;
@@ -119,10 +119,10 @@ export function portsInUse({ chain, pccs, nodes }: Ports): readonly Port[] {
     { port: chain, use: "chain" },
     { port: pccs, use: "PCCS" },
   ];
-  return [...nodes.flatMap(portsOfNode), ...foundation];
+  return [...nodes.flatMap(listNodePorts), ...foundation];
 }
 
-export function portsOfNode({ number, http, peer }: NodePorts): readonly Port[] {
+export function listNodePorts({ number, http, peer }: NodePorts): readonly Port[] {
   return [
     { port: http, use: `node${number}, HTTP` },
     { port: peer, use: `node${number}, peers` },

@@ -3,12 +3,12 @@ import { ChangeError } from "../lib/failure.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { localRpcUrl, nodeUrl } from "./addresses.ts";
 import type { ProcessCluster } from "./cluster.ts";
-import { layoutOf } from "./layout.ts";
+import { createLayout } from "./layout.ts";
 import { requireRunningRecord } from "./runningCluster.ts";
 
 /** @throws ChangeError that says how to start a cluster, if none runs there */
 export function openProcessCluster(dataDir: string): ProcessCluster {
-  const layout = layoutOf(dataDir);
+  const layout = createLayout(dataDir);
   const record = requireRunningRecord(layout);
   return {
     kind: "processes",

@@ -4,11 +4,11 @@ import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
 import { readResponseBody } from "../../node/src/runtime/calls/httpResponse.ts";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
-import { reasonOf } from "../lib/failure.ts";
+import { describeError } from "../lib/failure.ts";
 import { anyKey, hashKey, pinAdvice, readPeerCertificate, type TlsOptions } from "./tls.ts";
 import { createTransport, type HttpRequest } from "./transport.ts";
 
-export type Answer = {
+export type TextResponse = {
   readonly status: number;
   readonly text: string;
   /** null: plain HTTP. */
@@ -41,16 +41,16 @@ export function get(
   url: URL | string,
   timeoutMs: number,
   tls: TlsOptions = unpinned,
-): Promise<Answer> {
+): Promise<TextResponse> {
   return sendAndRead(new URL(url), {}, timeoutMs, tls);
 }
 
 /** Like `get`, but sends a body as JSON. */
-export function put(url: URL | string, body: object, timeoutMs: number): Promise<Answer> {
+export function put(url: URL | string, body: object, timeoutMs: number): Promise<TextResponse> {
   return sendAndRead(new URL(url), jsonRequest("PUT", body), timeoutMs, unpinned);
 }
 
-export function post(url: URL | string, body: object, timeoutMs: number): Promise<Answer> {
+export function post(url: URL | string, body: object, timeoutMs: number): Promise<TextResponse> {
   return sendAndRead(new URL(url), jsonRequest("POST", body), timeoutMs, unpinned);
 }
 
@@ -67,7 +67,7 @@ export async function postPinned(url: URL, body: object, tls: TlsOptions): Promi
     pinnedMsMax,
     tls,
   ).catch((cause: unknown) => {
-    throw new Error(`${url.origin}: ${reasonOf(cause)}${pinAdvice(cause)}`, { cause });
+    throw new Error(`${url.origin}: ${describeError(cause)}${pinAdvice(cause)}`, { cause });
   });
   if (status === 200) return JSON.parse(text);
   throw new Error(`${url.origin} answered ${status}: ${printable(readErrorDetail(text))}`);
@@ -82,7 +82,7 @@ async function sendAndRead(
   request: HttpRequest,
   timeoutMs: number,
   tls: TlsOptions,
-): Promise<Answer> {
+): Promise<TextResponse> {
   const signal = AbortSignal.timeout(timeoutMs);
   try {
     const response = await createTransport(tls).send(url, { ...request, signal });

@@ -6,12 +6,12 @@ import { type ClusterRecord, readRecord } from "./record.ts";
 
 /** The command that starts, or resumes, a cluster on this directory. */
 export function startCommand(layout: Layout): string {
-  return commandOn("start", layout);
+  return formatCommand("start", layout);
 }
 
 /** The command that stops the cluster on this directory. */
 export function stopCommand(layout: Layout): string {
-  return commandOn("stop", layout);
+  return formatCommand("stop", layout);
 }
 
 /** @throws ChangeError that says how to start a cluster, if none runs on the data directory */
@@ -37,12 +37,12 @@ export function requireRunningRecord(layout: Layout): ClusterRecord {
   return record;
 }
 
-export function commandOn(command: string, layout: Layout): string {
-  return `\`npx dstack-cluster ${command}${whereText(layout)}\``;
+export function formatCommand(command: string, layout: Layout): string {
+  return `\`npx dstack-cluster ${command}${formatDataDirOption(layout)}\``;
 }
 
 /** The option that commands need for this directory, with a space before; none for the default. */
-export function whereText({ dataDir }: Layout): string {
+export function formatDataDirOption({ dataDir }: Layout): string {
   const isDefault = dataDir === `${process.cwd()}/.cluster`;
   return isDefault ? "" : ` --data-dir ${shellWord(dataDir)}`;
 }

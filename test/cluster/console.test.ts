@@ -16,7 +16,7 @@ import {
   type FaultInjectionHandle,
   openFaultInjection,
 } from "../../scripts/local/network/faultInjection.ts";
-import { layoutOf } from "../../scripts/target/layout.ts";
+import { createLayout } from "../../scripts/target/layout.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { launchBrowser, noBrowser, seriousIn } from "../support/browser.ts";
 import { getJson, increment, leaderSeenBy } from "../support/clients.ts";
@@ -53,7 +53,7 @@ async function open(position: number, hash = "", width = 1_200): Promise<Page> {
 beforeAll(async () => {
   if (noBrowser !== null) return;
   dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  levers = await openFaultInjection(layoutOf(dataDir), (line) => expect.unreachable(line));
+  levers = await openFaultInjection(createLayout(dataDir), (line) => expect.unreachable(line));
   cluster = await startCluster({
     dataDir,
     nodeCount: 3,

@@ -8,7 +8,7 @@ import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { parseDeploymentBookEvent } from "../../node/src/services/deployments/book.ts";
 import type { ChainEvent } from "../../node/src/services/events/handlers.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
-import { freePlace, startArgs } from "../scripts/commands/start/command.ts";
+import { reserveLocation, startArgs } from "../scripts/commands/start/command.ts";
 import { getJson } from "../support/clients.ts";
 import { answerOf } from "../support/commandLine.ts";
 import { patienceMs } from "../support/patience.ts";
@@ -16,7 +16,7 @@ import { patienceMs } from "../support/patience.ts";
 const run = (...args: readonly string[]) => answerOf<Record<string, string>>(args);
 
 test("members apply the book owner's deploy, scale and remove calls in order", async () => {
-  const place = await freePlace(1);
+  const place = await reserveLocation(1);
   const started = await run("start", ...startArgs(place, "--nodes", "1", "--detach"));
   const { deploymentBook: book = "", owner = "", rpcUrl = "" } = started;
   const at = ["--data-dir", place.dataDir];

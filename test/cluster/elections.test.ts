@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, expect, test } from "vitest";
-import { findBasePort, pccsPortOf } from "../../scripts/target/ports.ts";
+import { findBasePort, getPccsPort } from "../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, type Status } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
 
@@ -14,7 +14,7 @@ const patience = { timeout: 90_000 };
 
 /** The PCCS responds only well after the members would vote on the chain against an absent leader. */
 let pccsDelay: Promise<void> | undefined;
-const pccs = await startProxy(pccsPortOf(basePort), () => {
+const pccs = await startProxy(getPccsPort(basePort), () => {
   pccsDelay ??= sleep(7_000);
   return pccsDelay;
 });

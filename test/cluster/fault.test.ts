@@ -3,10 +3,10 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { ClockStatus } from "../../node/src/runtime/clock/clusterClock.ts";
-import { layoutOf } from "../../scripts/target/layout.ts";
+import { createLayout } from "../../scripts/target/layout.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { readRecord } from "../../scripts/target/record.ts";
-import { leaderIn, startedPlace } from "../scripts/commands/fault/struck.ts";
+import { findLeader, startFaultCluster } from "../scripts/commands/fault/struck.ts";
 import { increment } from "../scripts/commands/start/command.ts";
 import { getJson, type Status } from "../support/clients.ts";
 
@@ -31,17 +31,17 @@ async function expectClockIgnored(url: string, wrongByMs: number): Promise<void>
 }
 
 test("clone, RPC, clock and link faults can be injected, shown and healed", async () => {
-  const { place, fault, refused } = await startedPlace(levers, "--faults");
+  const { place, fault, refused } = await startFaultCluster(levers, "--faults");
   const processNames = () =>
-    readRecord(layoutOf(place.dataDir).record)?.processes.map(({ name }) => name);
-  const first = leaderIn(await fault("clock", "all", "-30m"));
+    readRecord(createLayout(place.dataDir).record)?.processes.map(({ name }) => name);
+  const first = findLeader(await fault("clock", "all", "-30m"));
   expect(await increment(urlOf(levers, first))).toBe(1);
   await expectClockIgnored(urlOf(levers, first), -1_800_000);
 
   const clonedFollower = (first % 3) + 1;
   const cloned = await fault("clone", String(clonedFollower));
   expect(cloned.after[clonedFollower - 1]).toContain("clock -30m");
-  const log = layoutOf(place.dataDir).log(`node${clonedFollower}-clone`);
+  const log = createLayout(place.dataDir).log(`node${clonedFollower}-clone`);
   await expect.poll(() => readFileSync(log, "utf8")).toContain("the disk was read");
   expect(await refused("clone", String(clonedFollower))).toContain("runs already; heal ends it");
   expect(processNames()).toContain(`node${clonedFollower}-clone`);
@@ -50,32 +50,32 @@ test("clone, RPC, clock and link faults can be injected, shown and healed", asyn
 
   const lied = await fault("lies", "leader", "leader");
   const liar = lied.after.findIndex((row) => row.includes("RPC lies about the leader")) + 1;
-  const second = leaderIn(lied);
+  const second = findLeader(lied);
   expect(second).not.toBe(liar);
   expect(await increment(urlOf(levers, second))).toBe(2);
   const healed = await fault("heal");
   expect(healed.output).not.toMatch(/after.*[(]RPC lies/);
 
-  const old = leaderIn(healed);
+  const old = findLeader(healed);
   const unheard = await fault("partition", "leader", "--one-way");
   expect(unheard.after[old - 1]).toContain("not heard");
-  expect(leaderIn(unheard)).not.toBe(old);
+  expect(findLeader(unheard)).not.toBe(old);
   const slow = await fault("slow", "all", "50");
   expect(slow.after.filter((row) => row.includes("links 50 ms slower"))).toHaveLength(3);
-  expect(await increment(urlOf(levers, leaderIn(slow)))).toBe(3);
+  expect(await increment(urlOf(levers, findLeader(slow)))).toBe(3);
   const last = await fault("heal");
   expect(last.after.every((row) => row.endsWith("serves"))).toBe(true);
 });
 
 test("a cold start that needs every member reports which one is missing", async () => {
   const bare = await findBasePort(3);
-  const { fault, refused } = await startedPlace(bare);
+  const { fault, refused } = await startFaultCluster(bare);
   await fault("kill", "1", "2");
   const lonely = await fault("restart", "1");
   expect(lonely.output).toContain("a cold start needs every member: node2 is down");
   expect(lonely.after[0]).toContain("runs recovering");
   const whole = await fault("restart", "2");
-  expect(await increment(urlOf(bare, leaderIn(whole)))).toBe(1);
+  expect(await increment(urlOf(bare, findLeader(whole)))).toBe(1);
   expect(await refused("clock", "1", "+1h")).toContain("`npx dstack-cluster start --faults`");
   expect(await refused("clone", "1")).toContain("`npx dstack-cluster start --faults`");
 });

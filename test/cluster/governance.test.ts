@@ -6,7 +6,7 @@ import { factory } from "../../scripts/contracts/factory.ts";
 import { governanceCreations, pace } from "../../scripts/contracts/governance.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
-import { freePlace, runScript, startArgs } from "../scripts/commands/start/command.ts";
+import { reserveLocation, runScript, startArgs } from "../scripts/commands/start/command.ts";
 import { startAnvil } from "../support/anvil.ts";
 import { getJson, leaderSeenBy, type Status } from "../support/clients.ts";
 import { answerOf } from "../support/commandLine.ts";
@@ -24,7 +24,7 @@ function run(...args: readonly string[]): Promise<Answer> {
 
 /** A cluster whose members follow its governance contract from the start. */
 async function startGoverned() {
-  const place = await freePlace(3);
+  const place = await reserveLocation(3);
   const local = await run("start", ...startArgs(place, "--detach"));
   const at = ["--data-dir", place.dataDir];
   const urls = [0, 1, 2].map((number) => `http://127.0.0.1:${place.basePort + number}`);

@@ -14,7 +14,7 @@ import {
   type FaultInjectionHandle,
   openFaultInjection,
 } from "../../scripts/local/network/faultInjection.ts";
-import { layoutOf } from "../../scripts/target/layout.ts";
+import { createLayout } from "../../scripts/target/layout.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";
@@ -28,7 +28,7 @@ let levers: FaultInjectionHandle;
 
 afterAll(() => levers?.close());
 const cluster = useCluster(async (dataDir) => {
-  levers = await openFaultInjection(layoutOf(dataDir), () => undefined);
+  levers = await openFaultInjection(createLayout(dataDir), () => undefined);
   return { nodeCount: 5, blockTimeSeconds: 2, ...levers };
 });
 

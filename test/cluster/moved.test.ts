@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { Command } from "../../scripts/lib/child.ts";
-import { findBasePort, nodePortsOf } from "../../scripts/target/ports.ts";
+import { findBasePort, getNodePorts } from "../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";
@@ -68,7 +68,7 @@ test("a restart at the same addresses announces only the boot to the contract", 
 test("a member that is killed and comes back with other ports serves again, and is reached there", async () => {
   const { value } = await increment(urlOf(first));
   const from = await nextBlock();
-  const { http, peer } = nodePortsOf(basePort, 50);
+  const { http, peer } = getNodePorts(basePort, 50);
   const endpoint = `http://${host}:${http}`;
   await restartThird({
     ENDPOINT: endpoint,

@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { findBasePort } from "../../scripts/target/ports.ts";
-import { startedPlace } from "../scripts/commands/fault/struck.ts";
+import { startFaultCluster } from "../scripts/commands/fault/struck.ts";
 
 /** The order matters: one example kills a leader, and the next ones find the cluster healed. */
 const examples = [
@@ -23,7 +23,7 @@ const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;
 
 test.skipIf(!hasEtcdctl)("the docs' examples work on a cluster as described", async () => {
   const basePort = await findBasePort(3);
-  const { place, fault } = await startedPlace(basePort);
+  const { place, fault } = await startFaultCluster(basePort);
   const folder = join(place.dataDir, "typed");
   await mkdir(folder);
   const env = { ...process.env, DSTACK_CLUSTER_DATA_DIR: place.dataDir };

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { PeerStatus } from "../../node/src/runtime/nodeApi.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { openFaultInjection } from "../../scripts/local/network/faultInjection.ts";
-import { layoutOf } from "../../scripts/target/layout.ts";
+import { createLayout } from "../../scripts/target/layout.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { getJson } from "../support/clients.ts";
 import { temporaryFolder } from "../support/folders.ts";
@@ -15,7 +15,9 @@ const gone = { connected: false, roundTripMs: null, lastHeardMs: expect.any(Numb
 
 test("a partitioned member shows as disconnected, with the age of its last message, until it is healed", async () => {
   const dataDir = temporaryFolder();
-  const levers = await openFaultInjection(layoutOf(dataDir), (line) => expect.unreachable(line));
+  const levers = await openFaultInjection(createLayout(dataDir), (line) =>
+    expect.unreachable(line),
+  );
   onTestFinished(() => levers.close());
   const basePort = await findBasePort(3);
   const cluster = await startCluster({ dataDir, nodeCount: 3, basePort, ...levers });

@@ -19,7 +19,7 @@ import { openEnclave } from "../../node/src/tee/own/enclave.ts";
 import { createWallet } from "../../node/src/tee/own/wallet.ts";
 import { checkKeysBy } from "../../scripts/commands/receipt/library.ts";
 import { attestationRoot, guestSocket } from "../../scripts/target/layout.ts";
-import { pccsPortOf } from "../../scripts/target/ports.ts";
+import { getPccsPort } from "../../scripts/target/ports.ts";
 import { readRecord } from "../../scripts/target/record.ts";
 import { noBrowser } from "../support/browser.ts";
 import { getJson } from "../support/clients.ts";
@@ -131,7 +131,7 @@ test("the relay's memory never has the path, and the gateway's never has the cli
 function checkOfKeys() {
   const { socketDir = "", basePort = 0 } = readRecord(cluster.layout.record) ?? {};
   const root = readFileSync(attestationRoot(socketDir), "utf8");
-  const pccs = `http://127.0.0.1:${pccsPortOf(basePort)}`;
+  const pccs = `http://127.0.0.1:${getPccsPort(basePort)}`;
   return checkKeysBy({ rpc: cluster.rpcUrl, contract: cluster.deployment.contract, root, pccs });
 }
 

@@ -4,7 +4,7 @@ import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { attestationRoot } from "../../scripts/target/layout.ts";
-import { findBasePort, pccsPortOf } from "../../scripts/target/ports.ts";
+import { findBasePort, getPccsPort } from "../../scripts/target/ports.ts";
 import { readRecord } from "../../scripts/target/record.ts";
 import { startNodeProxy } from "../scripts/commands/verify/nodeProxy.ts";
 import { type Document, type Finding, type Member, run } from "../scripts/commands/verify/run.ts";
@@ -185,7 +185,7 @@ test("tampered collateral from a member is ignored in favour of the others'", as
     return { ...answer, collateral: { ...answer.collateral, tcbInfo } };
   });
   expect((await verify(url(0))).verified).toBe(true);
-  const service = `http://127.0.0.1:${pccsPortOf(basePort)}`;
+  const service = `http://127.0.0.1:${getPccsPort(basePort)}`;
   expect((await verify(url(0), "--pccs", service)).verified).toBe(true);
 });
 

@@ -1,6 +1,6 @@
 /** `dstack-cluster fault` as a person runs it, against a cluster of containers. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { leaderIn, rowsOf, type Struck } from "../scripts/commands/fault/struck.ts";
+import { type FaultResult, findLeader, parseNodeRows } from "../scripts/commands/fault/struck.ts";
 import { increment, runScript } from "../scripts/commands/start/command.ts";
 import { failureScripts, runFailureScript } from "../scripts/failures/run.ts";
 import { openProject, type Project } from "./project.ts";
@@ -16,11 +16,11 @@ afterAll(async () => {
   await project.remove();
 });
 
-async function fault(...words: readonly string[]): Promise<Struck> {
+async function fault(...words: readonly string[]): Promise<FaultResult> {
   const { code, output } = await runScript("fault", ["--compose", project.name, ...words]);
   expect(output).toMatch(/settled [\d.]+ s after the command\n$/);
   expect(code).toBe(0);
-  return { after: rowsOf(output), output };
+  return { after: parseNodeRows(output), output };
 }
 
 async function refused(...words: readonly string[]): Promise<string> {
@@ -32,13 +32,13 @@ async function refused(...words: readonly string[]): Promise<string> {
 let value = 0;
 
 /** Increments at the leader that was seen. Each result must be one more than the last. */
-async function count(struck: Pick<Struck, "after">): Promise<void> {
-  const counted = await increment(project.urls[leaderIn(struck) - 1] ?? "");
+async function count(struck: Pick<FaultResult, "after">): Promise<void> {
+  const counted = await increment(project.urls[findLeader(struck) - 1] ?? "");
   expect(counted).toBe(value + 1);
   value = counted;
 }
 
-const isWell = ({ after }: Struck) => after.every((row) => row.endsWith("serves"));
+const isWell = ({ after }: FaultResult) => after.every((row) => row.endsWith("serves"));
 
 test("a leader whose container is killed is replaced, and heal starts it again", async () => {
   const killed = await fault("kill", "leader");
@@ -48,7 +48,7 @@ test("a leader whose container is killed is replaced, and heal starts it again",
 });
 
 test("a partitioned leader is reachable for clients, but does not serve", async () => {
-  const before = leaderIn(await fault("agent", "stop"));
+  const before = findLeader(await fault("agent", "stop"));
   const cut = await fault("partition", "leader");
   expect(cut.after[before - 1]).toMatch(/^after runs .* \(no guest agent, cut off\)$/);
   expect(cut.after[before - 1]).not.toContain("serves");
@@ -56,7 +56,7 @@ test("a partitioned leader is reachable for clients, but does not serve", async 
   await count({ after: others });
   const healed = await fault("heal");
   expect(isWell(healed)).toBe(true);
-  expect(leaderIn(healed)).not.toBe(before);
+  expect(findLeader(healed)).not.toBe(before);
 });
 
 test("no leader is elected until the chain is back", async () => {
@@ -77,10 +77,10 @@ test("disk, clone, handover and block faults work on containers", async () => {
   expect(await refused("clone", "3")).toContain("node3-clone runs already; heal ends it");
   expect(isWell(await fault("heal"))).toBe(true);
   await fault("rollback", "1");
-  const old = leaderIn(await fault("wipe", "2"));
+  const old = findLeader(await fault("wipe", "2"));
   const successor = (old % 3) + 1;
   const handed = await fault("handover", String(successor));
-  expect(leaderIn(handed)).toBe(successor);
+  expect(findLeader(handed)).toBe(successor);
   await count(handed);
   expect((await fault("chain", "reorg", "1")).output).toContain("1 of 1 blocks taken back");
 });

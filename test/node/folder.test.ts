@@ -2,7 +2,7 @@ import { chmodSync, existsSync, globSync, readFileSync, statSync, writeFileSync 
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { makeFolder, makePrivateFolder } from "../../node/src/folder.ts";
-import { reasonOf } from "../../scripts/lib/failure.ts";
+import { describeError } from "../../scripts/lib/failure.ts";
 import { temporaryFolder } from "../support/folders.ts";
 
 test("makeFolder creates missing parents and returns the folders that it created", async () => {
@@ -33,7 +33,7 @@ test("makeFolder fails if a file is in the way", async () => {
 test.runIf(process.platform === "linux")(
   "makeFolder fails with a reason where the system allows no folders",
   async () => {
-    const reason = await makeFolder("/proc/x/y").catch(reasonOf);
+    const reason = await makeFolder("/proc/x/y").catch(describeError);
     expect(reason).toBe(
       "/proc/x: the system lets nobody make a folder there; expected one on a disk",
     );

@@ -25,21 +25,23 @@ const quick: Readonly<Record<string, readonly [args: readonly string[], document
   completion: [["zsh"], { shell: "zsh", script: expect.stringContaining("compinit") }],
 };
 
-async function documentOf(...args: readonly string[]): Promise<{ code: number; document: object }> {
+async function runWithJson(
+  ...args: readonly string[]
+): Promise<{ code: number; document: object }> {
   const { code, output } = await runCommand([...args, "--json"]);
   return { code, document: JSON.parse(output) };
 }
 
 test.each([...commands.keys()])("%s", async (name) => {
-  expect(await documentOf(name, "--no-such-option")).toEqual({
+  expect(await runWithJson(name, "--no-such-option")).toEqual({
     code: 2,
     document: { error: expect.stringMatching(/^unknown option|^required option/) },
   });
   const [args, document] = quick[name] ?? [["--help"], { help: expect.stringContaining("--json") }];
-  expect((await documentOf(name, ...args)).document).toMatchObject(document);
+  expect((await runWithJson(name, ...args)).document).toMatchObject(document);
 });
 
 test("an unknown command gives a JSON error", async () => {
   const error = expect.stringContaining("there is no command nothing");
-  expect(await documentOf("nothing")).toEqual({ code: 2, document: { error } });
+  expect(await runWithJson("nothing")).toEqual({ code: 2, document: { error } });
 });

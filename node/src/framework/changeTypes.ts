@@ -5,7 +5,9 @@ import type { Fields, Table } from "./tables.ts";
 export type Changed<Of extends Fields> = {
   readonly changes: readonly Change<Of>[];
   readonly reached: ChangeCursor;
-  /** Whether nothing more was there. If not, ask again at once, even if `changes` is empty: others write as well. */
+  /**
+   * Whether there are no more changes. If false, query again at once, even if `changes` is empty: others write as well.
+   */
   readonly isNewest: boolean;
 };
 

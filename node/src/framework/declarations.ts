@@ -15,7 +15,7 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
   readonly body?: Body;
   /** Schema of the URL's query, where each parameter is a text. */
   readonly query?: Query;
-  /** Schema of the answer, for readers of `/docs`. Nothing checks it. */
+  /** Schema of the response, for readers of `/docs`. Nothing checks it. */
   readonly returns?: z.ZodType;
   /** One line for people. */
   readonly about?: string;

@@ -9,9 +9,9 @@ export type Outcome =
   | { readonly kind: "applied"; readonly result: string }
   | { readonly kind: "refused"; readonly reason: string };
 /**
- * @param isRepeated this command already has an answer, which its caller gets unless the handler throws a denial. All
+ * @param isRepeated this command already has a result, which its caller gets unless the handler throws a denial. All
  * writes are undone, so the handler only needs to check whether the caller may make the request.
- * @returns steps where the work grows with the store. No other command runs between them, but the place in the log
+ * @returns steps where the work grows with the store. No other command runs between them, but the position in the log
  * may move.
  */
 export type Handler = (

@@ -6,7 +6,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
@@ -132,7 +132,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   // It is created once: even if an endpoint does not show it one day, it must not be created again.
   if (contractExists) await writeDeployment(dir, { ...deployment, creation: undefined });
   const afterSending = (error: unknown): never => {
-    const done = `${own.length} transactions for ${contract} are mined, and then: ${reasonOf(error)}`;
+    const done = `${own.length} transactions for ${contract} are mined, and then: ${describeError(error)}`;
     throw new Error(`${done}; run the same command to continue; it sends nothing twice`, {
       cause: error,
     });
@@ -158,7 +158,9 @@ async function waitUntilFinal(
   const view = await readKmsView(rpc, app, "latest");
   if (view === viewBefore) {
     const final = await readKmsView(rpc, app, "finalized").catch((error: unknown) => {
-      printLine(`${rpc.name} cannot tell whether earlier changes are final: ${reasonOf(error)}`);
+      printLine(
+        `${rpc.name} cannot tell whether earlier changes are final: ${describeError(error)}`,
+      );
     });
     if (final === view) return true;
   }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { readDatabase, withPassword } from "../../../node/src/config/values.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
 import { printError } from "../../lib/terminal.ts";
 import { type Address, type Bytes32, fileNames } from "../../operations/deploy/deployment.ts";
@@ -84,7 +84,7 @@ async function checkDstackCluster(
   const app = deployment && toApp(deployment, contract, composeHash === null ? [] : [composeHash]);
   const needsFinality = wait || (!isInCvm && hasPhalaKms(deployment.chainId));
   if (wait && app !== null) {
-    const problem = await awaitFinality(rpc, app, { log: printError }).catch(reasonOf);
+    const problem = await awaitFinality(rpc, app, { log: printError }).catch(describeError);
     if (problem !== null) printError(`warning: ${problem}`);
   }
   const checks = [

@@ -5,7 +5,7 @@ import { makeFolder } from "../../../node/src/folder.ts";
 import { isServiceName } from "../../../node/src/framework/builder.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { command } from "./cli.ts";
 import { packOwnPackage, readOwnManifest } from "./ownPackage.ts";
@@ -56,7 +56,9 @@ async function requireEmpty(folder: string): Promise<void> {
       if ((await lstat(folder).catch(() => null)) === null) return [];
       throw new UsageError(`${folder} is a link that leads nowhere; expected a new folder`);
     }
-    throw new UsageError(`${folder} cannot be used (${reasonOf(error)}); expected a new folder`);
+    throw new UsageError(
+      `${folder} cannot be used (${describeError(error)}); expected a new folder`,
+    );
   });
   const other = names.find((name) => name !== ".git");
   if (other !== undefined) {

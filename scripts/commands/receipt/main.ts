@@ -3,7 +3,7 @@
 import { buffer } from "node:stream/consumers";
 import { decodeText } from "../../../node/src/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { ChangeError, reasonOf } from "../../lib/failure.ts";
+import { ChangeError, describeError } from "../../lib/failure.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { type NamesByWallet, readMemberNames } from "../../lib/memberNames.ts";
 import { withStep } from "../../operations/receipts/certificate.ts";
@@ -72,6 +72,6 @@ async function resolveRoster(options: ReceiptOptions): Promise<SavedRoster> {
 
 async function withUsageErrors<T>(reading: Promise<T>): Promise<T> {
   return reading.catch((error: unknown) => {
-    throw new UsageError(reasonOf(error), { cause: error });
+    throw new UsageError(describeError(error), { cause: error });
   });
 }

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { printError } from "../../lib/terminal.ts";
 import {
@@ -65,7 +65,7 @@ async function updateAllowlist(
 async function readInput(file: string): Promise<Uint8Array> {
   if (file === "-") return buffer(process.stdin);
   return readFile(file).catch((error: unknown) => {
-    throw new UsageError(reasonOf(error), { cause: error });
+    throw new UsageError(describeError(error), { cause: error });
   });
 }
 

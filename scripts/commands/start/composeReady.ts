@@ -9,7 +9,7 @@ import { writeFile } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { readContractFile } from "../../local/chain/contractFile.ts";
@@ -84,7 +84,7 @@ async function waitUntilServing(urls: readonly string[]): Promise<void> {
 async function followContracts(chain: DevelopmentChain, member: string): Promise<void> {
   const warn = (what: string, command: string) => (error: unknown) =>
     printLine(
-      `The nodes do not follow ${what}: ${reasonOf(error)}. Run: npx dstack-cluster ${command}`,
+      `The nodes do not follow ${what}: ${describeError(error)}. Run: npx dstack-cluster ${command}`,
     );
   await followDeploymentBook(chain, member).catch(warn("the deployment book", "deployment book"));
   await followGovernance(chain, member)

@@ -8,7 +8,7 @@ import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { findJobBookSource, sources, toEventSource } from "../../operations/governance/sources.ts";
-import { type Answer, get, put } from "../../target/request.ts";
+import { get, put, type TextResponse } from "../../target/request.ts";
 
 export type DevelopmentChain = {
   readonly rpcUrl: string;
@@ -75,7 +75,9 @@ export async function followDeploymentBook(
  * Retries while the member has no leader, as may happen just after a start.
  * @throws Error if it still has none at the timeout
  */
-export async function retryWhileUnavailable(request: () => Promise<Answer>): Promise<Answer> {
+export async function retryWhileUnavailable(
+  request: () => Promise<TextResponse>,
+): Promise<TextResponse> {
   let response = await request();
   const isAvailable = async () => {
     if (response.status === unavailable) response = await request();

@@ -4,15 +4,15 @@ import { findContracts } from "../../contracts/contracts.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
 import { fetchIdentities } from "../../local/members/identities.ts";
 import type { FaultInjectionHandle } from "../../local/network/faultInjection.ts";
-import { layoutOf } from "../../target/layout.ts";
+import { createLayout } from "../../target/layout.ts";
 import { get } from "../../target/request.ts";
-import { stopCommand, whereText } from "../../target/runningCluster.ts";
+import { formatDataDirOption, stopCommand } from "../../target/runningCluster.ts";
 import { connectToForeground, type ServingOutput, startInBackground } from "./background.ts";
 import { parseStartOptions, type StartOptions } from "./cli.ts";
 import { advanceClockForJobs } from "./clock.ts";
@@ -47,7 +47,7 @@ async function runInForeground(options: StartOptions): Promise<Result> {
 async function endContainers({ dataDir }: StartOptions): Promise<void> {
   // Loaded only now, because it would delay the start.
   const { endWorkloads } = await import("../../local/workloads.ts");
-  const containers = await endWorkloads(layoutOf(dataDir));
+  const containers = await endWorkloads(createLayout(dataDir));
   if (containers.length > 0) printLine(`${elapsed()} stopped ${containers.join(", ")}`);
 }
 
@@ -56,7 +56,7 @@ const stoppedBeforeServing: ServingOutput = { document: { nodes: [] } };
 
 async function runInBackground(options: StartOptions): Promise<Result> {
   const requests = listenForStop(null);
-  const layout = layoutOf(options.dataDir);
+  const layout = createLayout(options.dataDir);
   const foreground = connectToForeground(layout);
   try {
     const hasServed = await run(options, {
@@ -69,7 +69,7 @@ async function runInBackground(options: StartOptions): Promise<Result> {
     if (!hasServed) await foreground.fail("it was stopped before it served");
     return { exitCode: exitCodes.done, ...stoppedBeforeServing };
   } catch (error) {
-    await foreground.fail(reasonOf(error));
+    await foreground.fail(describeError(error));
     throw error;
   }
 }
@@ -135,13 +135,13 @@ async function setUpGovernance(cluster: Cluster, report: (line: string) => void)
   try {
     await followGovernance(cluster, firstNodeUrl(cluster));
   } catch (error) {
-    const remedy = `\`npx dstack-cluster governance${whereText(cluster.layout)}\``;
-    report(`governance is not followed: ${reasonOf(error)}; ${remedy} has members follow it`);
+    const remedy = `\`npx dstack-cluster governance${formatDataDirOption(cluster.layout)}\``;
+    report(`governance is not followed: ${describeError(error)}; ${remedy} has members follow it`);
   }
   await followDeploymentBook(cluster, firstNodeUrl(cluster)).catch((error: unknown) => {
-    const remedy = `\`npx dstack-cluster deployment book${whereText(cluster.layout)}\``;
+    const remedy = `\`npx dstack-cluster deployment book${formatDataDirOption(cluster.layout)}\``;
     report(
-      `the deployment book is not followed: ${reasonOf(error)}; ${remedy} has members follow it`,
+      `the deployment book is not followed: ${describeError(error)}; ${remedy} has members follow it`,
     );
   });
 }
@@ -173,7 +173,7 @@ async function loadFaultInjection(
   report: (line: string) => void,
 ): Promise<FaultInjectionHandle> {
   const { openFaultInjection } = await import("../../local/network/faultInjection.ts");
-  return openFaultInjection(layoutOf(dataDir), report);
+  return openFaultInjection(createLayout(dataDir), report);
 }
 
 /**

@@ -5,7 +5,7 @@ import { columns } from "../../lib/columns.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { Identity } from "../../local/members/identities.ts";
 import { attestationRoot } from "../../target/layout.ts";
-import { host, pccsPortOf } from "../../target/ports.ts";
+import { getPccsPort, host } from "../../target/ports.ts";
 import { readRecord } from "../../target/record.ts";
 
 export type OverviewDetails = {
@@ -83,7 +83,7 @@ export function toDocument(cluster: Cluster, contracts: Contracts): object {
 function readTrustSettings({ layout }: Cluster): { readonly root: string; readonly pccs: string } {
   const record = readRecord(layout.record);
   if (record === null) throw new Error(`${layout.record} is gone`);
-  const pccs = `http://${host}:${pccsPortOf(record.basePort)}`;
+  const pccs = `http://${host}:${getPccsPort(record.basePort)}`;
   return { root: attestationRoot(record.socketDir), pccs };
 }
 

@@ -10,7 +10,7 @@ import { type LegacyCounter, restoreCounter } from "../../operations/store/legac
 import { type RestoreResult, restoreKeys } from "../../operations/store/restore.ts";
 import { readKeys } from "../../operations/store/save.ts";
 import { createSelection, type Selection } from "../../operations/store/selection.ts";
-import { judge } from "../../operations/verify/verifyTarget.ts";
+import { verifyAndNameFailures } from "../../operations/verify/verifyTarget.ts";
 import { findMembers } from "../../target/find.ts";
 import { type LocalOptions, namedMembers } from "../../target/options.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
@@ -185,7 +185,7 @@ async function findVerified(
   urls: readonly string[],
   local: LocalOptions,
 ): Promise<readonly Member[]> {
-  const { verdict } = await judge({ ...localVerifyOptions(), ...local });
+  const { verdict } = await verifyAndNameFailures({ ...localVerifyOptions(), ...local });
   return urls.flatMap((url) => {
     const member = verdict.members.find(({ endpoint, pin }) => endpoint === url && pin !== null);
     return member === undefined ? [] : [{ url, pin: member.pin }];

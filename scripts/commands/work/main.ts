@@ -1,6 +1,6 @@
 /** `runWorker`: takes jobs from a cluster's market until it is told to stop. */
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { loadOrCreateKey } from "../../lib/key.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { createAccount } from "../../operations/jobs/account.ts";
@@ -51,7 +51,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { gpuModel = null, vram: vramMb = 0 } = options;
   const ended = new AbortController();
   const settled = settle(options, market, ended.signal).catch((error: unknown) => {
-    printLine(`earnings stay unpaid until somebody settles them: ${reasonOf(error)}`);
+    printLine(`earnings stay unpaid until somebody settles them: ${describeError(error)}`);
   });
   const outcomes = await runWorker({
     market,

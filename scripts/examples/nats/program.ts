@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Program, ProgramExit, Task } from "../../operations/worker/program.ts";
 import { request } from "./request.ts";
 
@@ -42,7 +42,7 @@ export function natsProgram(server: string, subject: string): Program {
       const stopping = new AbortController();
       const signal = AbortSignal.any([stopping.signal, AbortSignal.timeout(replyMsMax)]);
       return {
-        ended: run(task, signal).catch((error) => ({ exitCode: 1, output: reasonOf(error) })),
+        ended: run(task, signal).catch((error) => ({ exitCode: 1, output: describeError(error) })),
         progress: () => undefined,
         // The message format does not support pausing.
         pause: async () => undefined,

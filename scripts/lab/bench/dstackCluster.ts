@@ -9,8 +9,8 @@ import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";
 import { startCluster } from "../../local/launch.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { layoutOf } from "../../target/layout.ts";
-import { findBasePort, firstNumbers, host, nodePortsOf } from "../../target/ports.ts";
+import { createLayout } from "../../target/layout.ts";
+import { findBasePort, firstNumbers, getNodePorts, host } from "../../target/ports.ts";
 import { readRecord } from "../../target/record.ts";
 import { get } from "../../target/request.ts";
 import { createClientRequests } from "./gateway.ts";
@@ -86,9 +86,9 @@ async function startJoining(cluster: Cluster): Promise<ClusterNode> {
 function openNetwork(dataDir: string, basePort: number): Promise<PeerNetwork> {
   return openPeerNetwork({
     names: firstNumbers(nodeCount).map(nodeName),
-    listensAt: (position) => nodePortsOf(basePort, position + 1).peer,
+    listensAt: (position) => getNodePorts(basePort, position + 1).peer,
     // Read from the record file, because the cluster's handle does not exist until it has started.
-    processes: () => readRecord(layoutOf(dataDir).record)?.processes ?? [],
+    processes: () => readRecord(createLayout(dataDir).record)?.processes ?? [],
   });
 }
 

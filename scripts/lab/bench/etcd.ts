@@ -4,7 +4,7 @@ import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
-import { reasonOf, StartError } from "../../lib/failure.ts";
+import { describeError, StartError } from "../../lib/failure.ts";
 import { createSupervisor, type Service, type Supervisor } from "../../lib/supervisor.ts";
 import { printError } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
@@ -119,7 +119,7 @@ export async function startEtcd(
     await Promise.all(positions.map(subject.ready));
   } catch (error) {
     await subject.stop();
-    throw new StartError(`${reasonOf(error)}; see ${dataDir}/*.log`, { cause: error });
+    throw new StartError(`${describeError(error)}; see ${dataDir}/*.log`, { cause: error });
   }
   supervisor.reportExits();
   return subject;
@@ -150,7 +150,7 @@ async function announceMember(url: string, peerUrl: string): Promise<void> {
     call(url, "cluster/member/add", { peerURLs: [peerUrl] }).then(
       () => true,
       (error: unknown) => {
-        if (reasonOf(error).includes("unhealthy cluster")) return false;
+        if (describeError(error).includes("unhealthy cluster")) return false;
         throw error;
       },
     );

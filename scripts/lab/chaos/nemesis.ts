@@ -1,6 +1,6 @@
 /** Executes a schedule: injects each fault, holds it, heals it, and waits until the cluster is healthy again. */
 import { setTimeout as delay } from "node:timers/promises";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { randomOf } from "../../lib/random.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import type { ClusterUnderTest } from "../clusterUnderTest.ts";
@@ -100,7 +100,7 @@ async function injectAndHeal(
   };
   const missing = fault.needs.flatMap((ability) => subject.unsupported.get(ability) ?? []);
   const beganMs = performance.now();
-  const injected = missing[0] ?? (await fault.inject(context).catch(reasonOf));
+  const injected = missing[0] ?? (await fault.inject(context).catch(describeError));
   if (typeof injected === "string") {
     const nowNs = recorder.nowNs();
     const times = { healNs: nowNs, healedNs: nowNs };
@@ -110,7 +110,7 @@ async function injectAndHeal(
   const leftMs = Math.max(0, beganMs + holdMs - performance.now());
   await delay(leftMs, undefined, { signal: options.signal }).catch(() => undefined);
   const healNs = recorder.nowNs();
-  const unhealed = await injected.heal().then(() => null, reasonOf);
+  const unhealed = await injected.heal().then(() => null, describeError);
   const affected = injected.affected.map((node) => node - 1);
   const { detail = null } = injected;
   const times = { healNs, healedNs: recorder.nowNs() };

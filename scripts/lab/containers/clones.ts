@@ -12,7 +12,7 @@ import {
   meshName,
   type NodeContainer,
 } from "../../target/docker/parts.ts";
-import { mountsOf } from "../../target/docker/runOnVolumes.ts";
+import { toVolumeArgs } from "../../target/docker/runOnVolumes.ts";
 import { type CloneFaults, cloneReadyWithinMs } from "../faultInjector.ts";
 import { kill, start } from "./containers.ts";
 import type { Mesh } from "./extras.ts";
@@ -100,7 +100,7 @@ function buildCreateArgs(node: NodeContainer, name: string, network: string): re
     ...["--security-opt", "no-new-privileges:true"],
     ...Object.entries(cloneLabels).flatMap(([key, value]) => ["--label", `${key}=${value}`]),
     ...[...environment].flatMap(([key, value]) => ["--env", `${key}=${value}`]),
-    ...mountsOf(node),
+    ...toVolumeArgs(node),
     node.image,
     ...node.command,
   ];

@@ -4,7 +4,7 @@ import { findContracts } from "../../contracts/contracts.ts";
 import { handOver } from "../../local/chain/blocks.ts";
 import { nodeName } from "../../target/addresses.ts";
 import { castEndpoint } from "../../target/docker/cast.ts";
-import { contractOf } from "../../target/docker/contract.ts";
+import { readContractAddress } from "../../target/docker/contract.ts";
 import {
   findContainers,
   findNodeContainer,
@@ -34,18 +34,18 @@ export async function openCompose(
   log: Log,
   extras: FaultExtensions | null = null,
 ): Promise<FaultInjector> {
-  const parts = await findContainers(project);
+  const containers = await findContainers(project);
   const inspect = () => findContainers(project);
   const { networkName: networkOf } = openProject({ name: project });
-  const numbers = parts.nodes.map(({ number }) => number);
+  const numbers = containers.nodes.map(({ number }) => number);
   const meshes = extras?.meshes ?? [{ network: networkOf("mesh"), numbers }];
-  const rpc = extras?.rpc ?? castEndpoint(parts.chain.name);
+  const rpc = extras?.rpc ?? castEndpoint(containers.chain.name);
   // Names and volumes do not change while docker only starts and stops containers.
-  const node = (number: number) => findNodeContainer(parts, number);
+  const node = (number: number) => findNodeContainer(containers, number);
   const nodeUrl = (number: number) => node(number).environment.get("ENDPOINT") ?? "";
   let contract: Promise<string> | null = null;
   const getContract = () => {
-    contract ??= contractOf(parts.nodes);
+    contract ??= readContractAddress(containers.nodes);
     return contract;
   };
   const { marksOn, ...networkFaults } = createContainerNetworkFaults({
@@ -67,7 +67,7 @@ export async function openCompose(
       log,
     }),
     disks: containerDisks(node, log),
-    chain: containerChain({ container: parts.chain.name, rpc, getContract, log }),
+    chain: containerChain({ container: containers.chain.name, rpc, getContract, log }),
     agents: containerAgents({ inspect, log }),
     ...networkFaults,
     handOver: async (leader, successor) =>

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { chainPortOf, firstNumbers, host, nodePortsOf } from "../../target/ports.ts";
+import { firstNumbers, getChainPort, getNodePorts, host } from "../../target/ports.ts";
 
 /** All folders are absolute paths on the host, and are mounted into containers. */
 export type ContainerLayout = {
@@ -52,10 +52,10 @@ export function createContainerLayout({
     diskConditions: within("disk-conditions"),
     logs: within("logs"),
     nodes: firstNumbers(nodeCount).map((number) => {
-      const [name, port] = [nodeName(number), nodePortsOf(basePort, number).http];
+      const [name, port] = [nodeName(number), getNodePorts(basePort, number).http];
       return { number, name, disk: within(name), port, url: `http://${host}:${port}` };
     }),
-    chainPort: chainPortOf(basePort),
+    chainPort: getChainPort(basePort),
   };
 }
 

@@ -2,7 +2,7 @@
  * Makes the proxy between nodes and chain reachable for containers. It listens on the host's
  * address on docker's bridge, which other machines cannot reach.
  */
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { type Endpoints, openEndpoints } from "../../local/network/endpoints.ts";
 import { docker } from "../../target/docker/docker.ts";
 import { findGateway } from "./networks.ts";
@@ -36,7 +36,7 @@ export async function openRpcRoute(chainUrl: string, image: string): Promise<Rpc
     await endpoints.close();
     return unavailable(`containers cannot reach this machine at ${gateway}`);
   } catch (error) {
-    return unavailable(`no proxy can listen on docker's bridge (${reasonOf(error)})`);
+    return unavailable(`no proxy can listen on docker's bridge (${describeError(error)})`);
   }
 }
 

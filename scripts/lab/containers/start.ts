@@ -3,10 +3,10 @@ import { readdirSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { reasonOf, StartError } from "../../lib/failure.ts";
+import { describeError, StartError } from "../../lib/failure.ts";
 import { cloneName } from "../../local/control/faults.ts";
 import { createClocks } from "../../local/network/clocks.ts";
-import { layoutOf, makeSocketDir, removeTemporarySockets } from "../../target/layout.ts";
+import { createLayout, makeSocketDir, removeTemporarySockets } from "../../target/layout.ts";
 import { host } from "../../target/ports.ts";
 import {
   type ClusterUnderTest,
@@ -59,7 +59,7 @@ export async function startContainers(
     };
   } catch (error) {
     const failures = await runCleanups(cleanups, false);
-    const why = signal.aborted ? "the start was interrupted" : reasonOf(error);
+    const why = signal.aborted ? "the start was interrupted" : describeError(error);
     const hasLogs = readdirSync(layout.logs).length > 0;
     const where = hasLogs ? [`the containers' logs are in ${layout.logs}`] : [];
     throw new StartError([why, ...failures, ...where].join("\n"), { cause: error });
@@ -75,7 +75,7 @@ async function runCleanups(cleanups: Cleanup[], keepDisks: boolean): Promise<rea
     try {
       await cleanup(keepDisks);
     } catch (error) {
-      failures.push(reasonOf(error));
+      failures.push(describeError(error));
     }
   }
   return failures;
@@ -86,7 +86,7 @@ async function prepareLayout(
   cleanups: Cleanup[],
 ): Promise<ContainerLayout> {
   const { dataDir, nodeCount, basePort } = options;
-  const sockets = await makeSocketDir(layoutOf(join(dataDir, "cluster")));
+  const sockets = await makeSocketDir(createLayout(join(dataDir, "cluster")));
   cleanups.push(() => removeTemporarySockets(sockets));
   // Copies of disks are in that folder as well.
   cleanups.push(() => rm(join(sockets, "faults"), { recursive: true, force: true }));
@@ -144,9 +144,9 @@ async function toClusterUnderTest(
   started: StartedContainers,
 ): Promise<Omit<ClusterUnderTest, "stop">> {
   const { layout, project, disks, rpcRoute, workloads } = started;
-  const lacks = new Map(unsupportedInContainers);
-  if (disks.unfillableReason !== null) lacks.set("mount", disks.unfillableReason);
-  if (rpcRoute.unavailableReason !== null) lacks.set("rpc", rpcRoute.unavailableReason);
+  const unsupported = new Map(unsupportedInContainers);
+  if (disks.unfillableReason !== null) unsupported.set("mount", disks.unfillableReason);
+  if (rpcRoute.unavailableReason !== null) unsupported.set("rpc", rpcRoute.unavailableReason);
   const cloneReports: NodeReports[] = [];
   const cluster = await openCompose(project.name, () => undefined, {
     meshes: listLinks(layout).map(({ key, numbers }) => ({
@@ -166,7 +166,7 @@ async function toClusterUnderTest(
   return {
     cluster,
     nodes: layout.nodes.map(({ name, url }) => ({ name, url })),
-    unsupported: lacks,
+    unsupported,
     workloads,
     fillDisk: disks.fill,
     impairDisk: createDiskConditions(layout.diskConditions).impair,

@@ -173,7 +173,10 @@ function requireOthers(numbers: readonly number[], from: readonly number[]): voi
 
 const rpcFaultTimeoutMs = 5_000;
 
-/** Every lie is about the mandate too: the mandate that a node reports shows whether it has heard one. */
+/**
+ * Every false RPC response also changes the mandate, so the mandate that a node reports shows whether it has received
+ * one.
+ */
 async function waitForRpcFault(
   numbers: readonly number[],
   behaviour: RpcBehaviour,
@@ -243,6 +246,6 @@ async function heal({ cluster, before }: FaultContext): Promise<void> {
   // Clone and original may have replaced one another until neither was started again.
   const { nodes: now } = await cluster.observe();
   for (const { number, process } of now) if (process === "down") await nodes.start(number);
-  // Nodes that were lied to ask again only at a new block.
+  // Nodes that got false responses read again only at a new block.
   await chain.mine(1);
 }

@@ -8,7 +8,7 @@ import { cloneName } from "../../local/control/faults.ts";
 import { startCluster } from "../../local/launch.ts";
 import { openFaultInjection } from "../../local/network/faultInjection.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { type Layout, layoutOf } from "../../target/layout.ts";
+import { createLayout, type Layout } from "../../target/layout.ts";
 import { firstNumbers } from "../../target/ports.ts";
 import {
   type ClusterUnderTest,
@@ -27,7 +27,7 @@ export async function startProcesses(
   signal: AbortSignal,
 ): Promise<ClusterUnderTest> {
   const { nodeCount, report } = options;
-  const layout = layoutOf(join(dataDir, "cluster"));
+  const layout = createLayout(join(dataDir, "cluster"));
   const numbers = firstNumbers(nodeCount);
   const faultInjection = await openFaultInjection(layout, report);
   const diskFolder = (number: number) => layout.nodeDir(nodeName(number));

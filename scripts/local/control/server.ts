@@ -4,7 +4,7 @@
  */
 import { chmod, rm } from "node:fs/promises";
 import { createServer, type Socket } from "node:net";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Faults } from "../clusterType.ts";
 import type { ChangeOptions, Changes } from "../members/changes.ts";
 import { type ChangeRequest, type ChangeResponse, parseRequest } from "./messages.ts";
@@ -78,7 +78,7 @@ async function handleRequest(
     }
     return { kind: "done" };
   } catch (error) {
-    return { kind: "failed", reason: reasonOf(error) };
+    return { kind: "failed", reason: describeError(error) };
   }
 }
 

@@ -1,6 +1,6 @@
 /** Changes of a running cluster's members. Only one is made at a time, whoever asks. */
 import { setTimeout as delay } from "node:timers/promises";
-import { ChangeError, reasonOf } from "../../lib/failure.ts";
+import { ChangeError, describeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
 import { blockDelayMs } from "../nodes.ts";
@@ -79,7 +79,7 @@ function oneAtATime(signal: AbortSignal) {
       if (signal.aborted) throw signal.reason;
       throw error instanceof ChangeError
         ? error
-        : new ChangeError(reasonOf(error), { cause: error });
+        : new ChangeError(describeError(error), { cause: error });
     } finally {
       current = null;
     }

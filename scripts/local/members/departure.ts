@@ -6,7 +6,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type { Membership } from "../../contracts/membership.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
 import { endWorkloads } from "../workloads.ts";
@@ -158,12 +158,12 @@ async function finish(
   await supervisor.stop([agentServiceName(number)], graceMs);
   log(`${ended}; its disk stays in ${layout.nodeDir(name)}`);
   const containers = await endWorkloads(layout, number).catch((error: unknown) => {
-    log(reasonOf(error));
+    log(describeError(error));
     return [];
   });
   if (containers.length > 0) log(`its containers ended: ${containers.join(", ")}`);
   await reclaimToken(operator, wallet).catch((error: unknown) => {
-    log(`its token is still assigned to it: ${reasonOf(error)}`);
+    log(`its token is still assigned to it: ${describeError(error)}`);
   });
   await removeRecordedNode(context, number);
   const count = members.length === 1 ? "1 member" : `${members.length} members`;

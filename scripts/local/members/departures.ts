@@ -1,6 +1,6 @@
 /** Departures in progress. Each continues even if nobody waits for it any more. */
 
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Context } from "../context.ts";
 import { createNodeLogger } from "./change.ts";
 import { depart } from "./departure.ts";
@@ -38,7 +38,7 @@ export function createDepartures(context: Context, signal: AbortSignal): Departu
       inProgress.delete(number),
     );
     done.catch((error: unknown) => {
-      if (!signal.aborted) log(`stays: ${reasonOf(error)}`);
+      if (!signal.aborted) log(`stays: ${describeError(error)}`);
     });
     return {
       done,

@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
-import { ChangeError, reasonOf } from "../../lib/failure.ts";
+import { ChangeError, describeError } from "../../lib/failure.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
 import { guestSocket } from "../../target/layout.ts";
 import { setUp } from "../chain/setup.ts";
@@ -36,7 +36,7 @@ export async function join(change: MemberChange, limits: WaitLimits): Promise<vo
   } catch (error) {
     signal.throwIfAborted();
     if (!context.supervisor.isRunning(name)) await undo(change);
-    throw new ChangeError(reasonOf(error), { cause: error });
+    throw new ChangeError(describeError(error), { cause: error });
   }
 }
 
@@ -120,6 +120,6 @@ async function undo({ context, number, log }: MemberChange): Promise<void> {
     await removeRecordedNode(context, number);
     log("did not join, and was removed");
   } catch (error) {
-    log(`cannot be removed: ${reasonOf(error)}; the next start goes on with it`);
+    log(`cannot be removed: ${describeError(error)}; the next start goes on with it`);
   }
 }

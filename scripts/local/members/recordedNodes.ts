@@ -3,10 +3,10 @@
 import { ChangeError } from "../../lib/failure.ts";
 import { nodeName } from "../../target/addresses.ts";
 import {
+  getNodePorts,
+  listNodePorts,
   nodeCountMax,
   nodeNumberMax,
-  nodePortsOf,
-  portsOfNode,
   requireFree,
 } from "../../target/ports.ts";
 import { nodeNumbers, type RecordedNode } from "../../target/record.ts";
@@ -32,7 +32,7 @@ export async function addRecordedNode({ record, update }: Context): Promise<numb
     );
   }
   const number = lastNumber + 1;
-  const ports = portsOfNode(nodePortsOf(basePort, number));
+  const ports = listNodePorts(getNodePorts(basePort, number));
   await requireFree(ports, "stop what listens there");
   const node: RecordedNode = { number, wallet: null, leaving: false };
   await update({ nodes: [...record().nodes, node], lastNumber: number });

@@ -15,7 +15,7 @@ import {
 import { encodeMint } from "../../contracts/tokens.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import { localRpcUrl, nodeName } from "../../target/addresses.ts";
-import { whereText } from "../../target/runningCluster.ts";
+import { formatDataDirOption } from "../../target/runningCluster.ts";
 import type { Context } from "../context.ts";
 
 const callTimeoutMs = 5_000;
@@ -42,7 +42,7 @@ export async function requireToken({ record, layout }: Context): Promise<void> {
   const minting = { to: contract, data };
   const { governor } = await readGovernanceAddresses(rpc, governance);
   const proposed = await findProposal(minting, governor, rpc);
-  const where = whereText(layout);
+  const where = formatDataDirOption(layout);
   const next =
     proposed === null
       ? `Propose it:\n  ${formatProposeCommand([minting], where)}`

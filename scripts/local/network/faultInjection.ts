@@ -7,10 +7,10 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Command } from "../../lib/child.ts";
 import { signedDuration } from "../../lib/duration.ts";
-import { ChangeError, reasonOf, StartError } from "../../lib/failure.ts";
+import { ChangeError, describeError, StartError } from "../../lib/failure.ts";
 import { localRpcUrl, nodeName } from "../../target/addresses.ts";
 import type { Layout } from "../../target/layout.ts";
-import { host, nodePortsOf } from "../../target/ports.ts";
+import { getNodePorts, host } from "../../target/ports.ts";
 import { type ClusterRecord, readRecord } from "../../target/record.ts";
 import type { AdaptNode } from "../context.ts";
 import { cloneName } from "../control/faults.ts";
@@ -44,7 +44,7 @@ export async function openFaultInjection(
     throw new StartError("faults need Linux: it reads from /proc which member opened a connection");
   const getRecord = () => requireRecord(layout);
   const links = await openLinks(getRecord, (number, error) =>
-    logError(`could not start the proxy for ${nodeName(number)}: ${reasonOf(error)}`),
+    logError(`could not start the proxy for ${nodeName(number)}: ${describeError(error)}`),
   );
   const endpoints = await openEndpoints(() => localRpcUrl(getRecord().basePort));
   const clocks = createClocks(layout.faultsDir);
@@ -122,7 +122,7 @@ export function cloneUrl({ basePort, tls }: ClusterRecord, number: number): stri
 }
 
 function cloneHttpPort(basePort: number, number: number): number {
-  return nodePortsOf(basePort, number).http + cloneHttpOffset;
+  return getNodePorts(basePort, number).http + cloneHttpOffset;
 }
 
 type CloneOptions = {

@@ -7,7 +7,7 @@
 
 import type { Command } from "../../lib/child.ts";
 import { nodeName } from "../../target/addresses.ts";
-import { host, nodePortsOf } from "../../target/ports.ts";
+import { getNodePorts, host } from "../../target/ports.ts";
 import type { ClusterRecord } from "../../target/record.ts";
 import { cloneName } from "../control/faults.ts";
 import type { FaultLabel } from "../control/messages.ts";
@@ -54,7 +54,7 @@ export async function openLinks(
   /** Every second connection to a node with a clone reaches the clone. */
   function listensAt(number: number): number {
     const { basePort, processes } = getRecord();
-    const { peer } = nodePortsOf(basePort, number);
+    const { peer } = getNodePorts(basePort, number);
     const hasClone = processes.some(({ name }) => name === cloneName(number));
     turn += 1;
     return hasClone && turn % 2 === 0 ? clonePeerPort(basePort, number) : peer + behindOffset;
@@ -71,7 +71,7 @@ export async function openLinks(
 
   return {
     adapt(number, command) {
-      const port = nodePortsOf(getRecord().basePort, number).peer;
+      const port = getNodePorts(getRecord().basePort, number).peer;
       if (!proxied.has(number)) {
         proxied.add(number);
         // Only now has the launcher checked that the port is free.
@@ -92,7 +92,7 @@ export async function openLinks(
 }
 
 export function clonePeerPort(basePort: number, number: number): number {
-  return nodePortsOf(basePort, number).peer + cloneOffset;
+  return getNodePorts(basePort, number).peer + cloneOffset;
 }
 
 /** Uses the record: nobody can ask the supervisor before the cluster has started. */

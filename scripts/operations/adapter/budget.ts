@@ -1,7 +1,7 @@
 /** Limits what an account spends. */
 import * as Value from "ox/Value";
 import { RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Account, MinedTransaction, OutgoingTransaction } from "../jobs/account.ts";
 import { refuse } from "./fields.ts";
 
@@ -30,7 +30,9 @@ export function withBudget(account: Account, budget: bigint, stopping?: AbortSig
       "the rest of the adapter's --budget",
     );
     const refuseUnsent = (why: string) => refuse(503, "funding.unsent", `nothing was paid: ${why}`);
-    const before = await account.balance().catch((error: unknown) => refuseUnsent(reasonOf(error)));
+    const before = await account
+      .balance()
+      .catch((error: unknown) => refuseUnsent(describeError(error)));
     if (stopping?.aborted) refuseUnsent("the adapter is stopping");
     requireWithin(before, "account.poor", `the balance of ${account.address}`);
     remaining -= value;

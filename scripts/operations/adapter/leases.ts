@@ -1,6 +1,6 @@
 /** VeriFrame and Fog Compute workers do not know about leases, so the adapter renews them. */
 import { RefusedError } from "../../../node/client/errors.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Market } from "../worker/market.ts";
 
 export type Leases = ReturnType<typeof createLeaseRenewer>;
@@ -23,7 +23,7 @@ export function createLeaseRenewer(
     await market.signedCall("POST /api/v1/workers/heartbeat").catch(() => undefined);
   }
 
-  /** Renews the claim until the cluster says that it is over: at the latest at the job's deadline. */
+  /** Renews the claim until the cluster reports that it is over: at the latest at the job's deadline. */
   function renew(id: string, fence: number): void {
     const claim = `${id}/${fence}`;
     if (timers.has(claim) || stopSignal.aborted) return;
@@ -43,7 +43,7 @@ export function createLeaseRenewer(
       return wanted !== "stop";
     } catch (error) {
       if (error instanceof RefusedError) return false;
-      log(`${id}: its claim is not renewed yet: ${reasonOf(error)}`);
+      log(`${id}: its claim is not renewed yet: ${describeError(error)}`);
       return true;
     }
   }

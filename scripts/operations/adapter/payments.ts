@@ -1,7 +1,7 @@
 /** Funds each of a client's jobs once, and reports any job that was funded but not fully posted. */
 import { RefusedError } from "../../../node/client/errors.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Account } from "../jobs/account.ts";
 import type { JobView } from "../jobs/show.ts";
 import type { Market } from "../worker/market.ts";
@@ -38,14 +38,14 @@ export function createPayments(account: Account, log: Log) {
     } catch (error) {
       const isRefused = error instanceof RefusedError || error instanceof UsageError;
       if (isSent && !isRefused) {
-        record(reasonOf(error));
+        record(describeError(error));
         // The client may be gone.
-        log(`a post may have been paid: ${reasonOf(error)}`);
+        log(`a post may have been paid: ${describeError(error)}`);
         throw error;
       }
       for (const name of names) outcomes.delete(name);
       if (isRefused) throw error;
-      return refuse(503, "funding.unsent", `nothing was paid: ${reasonOf(error)}`);
+      return refuse(503, "funding.unsent", `nothing was paid: ${describeError(error)}`);
     }
   }
 
@@ -82,6 +82,6 @@ export async function reportHalfPostedJobs(market: Pick<Market, "ask" | "address
       if (jobs.length < pageSize) return;
     }
   } catch (error) {
-    log(`it is not known whether earlier posts are whole: ${reasonOf(error)}`);
+    log(`it is not known whether earlier posts are whole: ${describeError(error)}`);
   }
 }

@@ -19,7 +19,7 @@ import { problemResponse, RequestError } from "../../../node/src/http/message/pr
 import { inBothCases } from "../../../node/src/http/routes/snakeCaseResponses.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { createFailover, type Failover, MemberError } from "../../target/failover.ts";
 import { defaultTransport } from "../../target/transport.ts";
 import { type Fields, refuse } from "./fields.ts";
@@ -206,7 +206,7 @@ async function forward(
       unavailable.push(new Response(await response.arrayBuffer(), response));
       throw new Error("status 503");
     } catch (cause) {
-      throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });
+      throw new MemberError(`${member}: ${describeError(cause)}`, { cause, isTemporary: false });
     } finally {
       clearTimeout(timer);
     }
@@ -215,7 +215,7 @@ async function forward(
   const response = await failover.send(sendToMember).catch((cause: unknown) => {
     const last = unavailable.at(-1);
     if (last !== undefined) return last;
-    throw new Error(`no member answers: ${reasonOf(cause)}`, { cause });
+    throw new Error(`no member answers: ${describeError(cause)}`, { cause });
   });
   const { status, ok } = response;
   const type = response.headers.get("content-type") ?? "application/octet-stream";
@@ -269,7 +269,7 @@ function relay(
     });
     await once(source, "open", { signal }).catch((cause: unknown) => {
       source.terminate();
-      throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });
+      throw new MemberError(`${member}: ${describeError(cause)}`, { cause, isTemporary: false });
     });
   }
 

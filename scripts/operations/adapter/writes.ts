@@ -115,7 +115,7 @@ function workerWrites({
     [`POST ${devices}/:id/heartbeat`]: defineWrite(fields.deviceHeartbeat, (input, id) =>
       asDevice(id, () => sendHeartbeat(input.is_charging)),
     ),
-    [`DELETE ${devices}/:id`]: defineWrite(fields.deviceHeartbeat.pick({}), async (_given, id) => {
+    [`DELETE ${devices}/:id`]: defineWrite(fields.deviceHeartbeat.pick({}), async (_input, id) => {
       const result = await asDevice(id, () =>
         market.signedCall(`DELETE ${devices}/:address`, {}, own),
       );

@@ -4,7 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { readPem } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
 
 export type Identity = {
@@ -26,14 +26,14 @@ export function createIdentityLoader(files: IdentityFiles): () => Identity {
   } catch (error) {
     const expected = "expected a certificate and its private key, both as PEM";
     throw new UsageError(
-      `--cert ${files.cert} --key ${files.key}: ${reasonOf(error)}; ${expected}`,
+      `--cert ${files.cert} --key ${files.key}: ${describeError(error)}; ${expected}`,
     );
   }
   return () => {
     try {
       last = readIdentity(files);
     } catch (error) {
-      printError(`${files.cert} is not read again: ${reasonOf(error)}`);
+      printError(`${files.cert} is not read again: ${describeError(error)}`);
     }
     return last;
   };

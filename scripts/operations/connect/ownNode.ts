@@ -10,7 +10,7 @@ import type { Server, Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { EtcdError } from "../../../node/src/stateMachine/etcd/errors.ts";
 import { ownApp, ownAppPrefix } from "../../../node/src/stateMachine/etcd/rights.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
 import { admit } from "../../target/admit.ts";
 import { host } from "../../target/ports.ts";
@@ -62,7 +62,7 @@ export async function connectToOwn(
    * @returns whether it is signed in
    */
   async function trySignIn(): Promise<boolean> {
-    const found = await signIn().then(() => null, reasonOf);
+    const found = await signIn().then(() => null, describeError);
     if (found !== problem) {
       printError(found === null ? "the node answers" : `waiting for a node with TLS: ${found}`);
     }
@@ -90,7 +90,7 @@ async function isAccepted(node: URL, identity: Identity | null): Promise<boolean
     });
     return true;
   } catch (error) {
-    if (reasonOf(error).endsWith(new EtcdError("userEmpty").message)) return false;
+    if (describeError(error).endsWith(new EtcdError("userEmpty").message)) return false;
     throw error;
   }
 }

@@ -7,7 +7,7 @@
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { printError } from "../../lib/terminal.ts";
 import { healthMsMax, readHealth } from "../../target/health.ts";
 import { host } from "../../target/ports.ts";
@@ -68,7 +68,9 @@ export async function openTunnel(
   /** Concurrent callers share one verification. */
   function reverify(): Promise<void> {
     verifying ??= verify(members)
-      .then(updateTrusted, (error: unknown) => printError(`not verified again: ${reasonOf(error)}`))
+      .then(updateTrusted, (error: unknown) =>
+        printError(`not verified again: ${describeError(error)}`),
+      )
       .finally(() => {
         verifying = null;
         clearTimeout(timer);
@@ -90,7 +92,7 @@ export async function openTunnel(
     const clientIdentity = identity();
     const checks = members.map(async (member) => {
       const reason = await checkPinned(member, clientIdentity).catch((error: unknown) => {
-        if (!(error instanceof OtherKeyError)) return reasonOf(error);
+        if (!(error instanceof OtherKeyError)) return describeError(error);
         // A verification in flight may have seen the old key.
         if (verifying === null && otherKeys.get(member.endpoint) !== error.message) {
           otherKeys.set(member.endpoint, error.message);
@@ -202,7 +204,7 @@ export async function listen(server: Server, port: number): Promise<void> {
   server.listen(port, host);
   await once(server, "listening").catch((error: NodeJS.ErrnoException) => {
     const isTaken = error.code === "EADDRINUSE";
-    const reason = isTaken ? "it is in use; expected another --port" : reasonOf(error);
+    const reason = isTaken ? "it is in use; expected another --port" : describeError(error);
     throw new Error(`${host}:${port}: ${reason}`, { cause: error });
   });
 }

@@ -3,7 +3,7 @@
 import { printError } from "../../lib/terminal.ts";
 import { formatRefusal, formatSummary, isAccepted, type Report } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
-import { judge } from "../verify/verifyTarget.ts";
+import { verifyAndNameFailures } from "../verify/verifyTarget.ts";
 import { createIdentityLoader } from "./identity.ts";
 import type { ConnectOptions } from "./options.ts";
 import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
@@ -21,7 +21,7 @@ export async function connectToVerified({
   ...options
 }: ConnectOptions): Promise<string> {
   const identity = files === null ? () => null : createIdentityLoader(files);
-  const report = await judge(options);
+  const report = await verifyAndNameFailures(options);
   let summary = formatSummary(report);
   if (!isAccepted(report)) throw new Error(formatRefusal(report));
   const first = selectTrusted(report, []);
@@ -29,7 +29,7 @@ export async function connectToVerified({
     throw new Error("no member has a TLS key of its enclave: expected nodes with TLS=attested");
   }
   const reverify = async (before: readonly Member[]) => {
-    const next = await judge(options);
+    const next = await verifyAndNameFailures(options);
     if (formatSummary(next) !== summary) printError(formatSummary(next));
     summary = formatSummary(next);
     return selectTrusted(next, before);

@@ -7,7 +7,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { nullIfLacking, viemAt } from "../../lib/viem.ts";
 import { formatDuration } from "../governance/readView.ts";
 import { union } from "./chooseDeployment.ts";
@@ -90,7 +90,7 @@ export async function awaitFinality(
       if (left !== lastText) log(`Waiting until the changes are final, for the KMS: ${left}.`);
       lastText = left;
     } catch (error) {
-      obstacle = reasonOf(error);
+      obstacle = describeError(error);
       if (lastText === "") log(`Waiting until the changes are final, for the KMS: ${obstacle}.`);
       lastText ||= obstacle;
     }

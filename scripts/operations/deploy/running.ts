@@ -3,7 +3,7 @@ import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
 import { membershipReader, type RegisteredNode } from "../../contracts/membership.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { createNodeClient } from "../verify/node.ts";
 import type { Measurements, RunningMember } from "./allowlists.ts";
 import { type Address, type Deployment, memberName } from "./deployment.ts";
@@ -47,7 +47,7 @@ export async function fetchMeasurements({
       osImageHash: osImageHash === null ? null : `0x${osImageHash}`,
     } satisfies Measurements;
   } catch (error) {
-    return { unknown: `${endpoint} ${reasonOf(error)}` };
+    return { unknown: `${endpoint} ${describeError(error)}` };
   }
 }
 

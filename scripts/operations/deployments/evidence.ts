@@ -12,7 +12,7 @@ import { z } from "zod";
 import { memberWord } from "../../../node/src/framework/memberWord.ts";
 import { templateHash } from "../../../node/src/services/deployments/member/containerConfig.ts";
 import { storedSpec } from "../../../node/src/services/deployments/spec.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { NamesByWallet } from "../../lib/memberNames.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { failed, ok, type VerificationStep } from "../receipts/certificate.ts";
@@ -144,7 +144,7 @@ async function verifyMemberStatement(
   try {
     await requireAttested(memberWord("deployments", report.text), { ...report, member }, standards);
   } catch (error) {
-    return refused(reasonOf(error));
+    return refused(describeError(error));
   }
   return checkStatement({ ...report, step }, { cluster, ...expected });
 }

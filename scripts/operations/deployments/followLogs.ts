@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { RefusedError } from "../../../node/client/index.ts";
 import type { Output } from "../../../node/src/services/deployments/member/output.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Cluster } from "./open.ts";
 import { fetchDeployment } from "./wait.ts";
 
@@ -30,7 +30,7 @@ export async function follow(cluster: Pick<Cluster, "call" | "text">, options: F
     const deployment = await fetchDeployment(cluster, name).catch((error: unknown) => {
       if (error instanceof RefusedError && error.status === 404) return null;
       if (error instanceof RefusedError && error.status < 429) throw error;
-      complain(reasonOf(error));
+      complain(describeError(error));
       return undefined;
     });
     if (deployment === null) return;
@@ -65,7 +65,7 @@ function createLogReader(
       `/api/v1/deployments/${name}/output?${query}`,
     )
       .then(JSON.parse)
-      .catch((error: unknown) => ({ text: "", until: after, problem: reasonOf(error) }));
+      .catch((error: unknown) => ({ text: "", until: after, problem: describeError(error) }));
     repeats = output.problem === problem ? repeats + 1 : 0;
     if (output.problem === undefined) tail = linesMax;
     // A replica that has ended since it was listed is unknown once, and is not asked again.

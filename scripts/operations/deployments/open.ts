@@ -15,13 +15,13 @@ export type Cluster = Awaited<ReturnType<typeof openCluster>>;
 const callMsMax = 30_000;
 
 /** @throws ChangeError if none is named, and none runs here */
-export async function openCluster(where: OpenClusterOptions) {
-  const { token } = where;
-  const members = await findMembers(where);
-  if (where.contract !== undefined) await domainAt(members, where.contract);
+export async function openCluster(options: OpenClusterOptions) {
+  const { token } = options;
+  const members = await findMembers(options);
+  if (options.contract !== undefined) await domainAt(members, options.contract);
   const { call } = openClient(members, token).service<typeof deployments>();
   const failover = createFailover(members);
-  /** Answers of the members themselves, for which the client has no types. */
+  /** Fetches from the members' own routes, for which the client has no types. */
   async function text(path: string): Promise<string> {
     const bytes = await exchange({ failover, token }, "GET", path, {});
     return Buffer.from(bytes).toString("utf8");
@@ -34,11 +34,11 @@ export async function openCluster(where: OpenClusterOptions) {
     names: async () => parseMemberNames(await text("/members").catch(() => "")),
     /** Only members can open them, and only for that owner. @throws Error if no member vouches for the key */
     async seal(env: Env, owner: string): Promise<string> {
-      const { contract, rpc } = await findContract(where, callMsMax);
+      const { contract, rpc } = await findContract(options, callMsMax);
       const domain = await domainAt(members, contract);
-      const whose = { ...domain, service: "deployments", owner } as const;
+      const scope = { ...domain, service: "deployments", owner } as const;
       const key = JSON.parse(await text("/api/v1/deployments/env-key")) as SealingKey;
-      return verifyKeyAndSeal(key, rpc, env, whose);
+      return verifyKeyAndSeal(key, rpc, env, scope);
     },
   };
 }

@@ -2,9 +2,9 @@
 import { readBlock, readNewestBlock } from "../../../node/src/chain/contract/contractReader.ts";
 import { type Endpoint, hexNumber, parseResult } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Block } from "../../../node/src/runtime/ports.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
-import { type Diagnosis, doubtful, failure, well } from "./diagnosis.ts";
+import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
 /** Calls that a node may make within a second or two, when it loses its leader. */
 const burst = 20;
@@ -61,10 +61,10 @@ async function checkEndpoint(
     const past = (await hasOldState(endpoint, newest.number))
       ? "keeps old states"
       : "keeps recent states, which is enough";
-    return { seen, diagnosis: well(name, `${found}, ${past}`) };
+    return { seen, diagnosis: healthy(name, `${found}, ${past}`) };
   } catch (error) {
     const remedy = "check its URL and key, or replace it in RPC_URLS";
-    return { seen: null, diagnosis: failure(name, reasonOf(error), remedy) };
+    return { seen: null, diagnosis: failure(name, describeError(error), remedy) };
   }
 }
 
@@ -111,13 +111,13 @@ async function checkAgreement(
     const lag = `, ${apart} blocks apart`;
     return [doubtful(check, `${found}${lag}`, "replace those that differ or lag"), most];
   }
-  return [well(check, found), most];
+  return [healthy(check, found), most];
 }
 
 function checkClock(newestMs: number): Diagnosis {
   const aheadMs = newestMs - Date.now();
   const seconds = Math.abs(Math.round(aheadMs / 1_000));
-  if (aheadMs <= clockMsMax) return well("clock", `the newest block is ${seconds} s old`);
+  if (aheadMs <= clockMsMax) return healthy("clock", `the newest block is ${seconds} s old`);
   const found = `it is ${seconds} s behind the newest block`;
   return failure("clock", found, "set this machine's clock by NTP; a CVM's follows secure_time");
 }

@@ -3,7 +3,7 @@
 import { nodeName } from "../../target/addresses.ts";
 import type { ComposeCluster } from "../../target/cluster.ts";
 import { type ClusterContainers, findContainers, labels } from "../../target/docker/parts.ts";
-import { catchAsFailure, type Diagnosis, failure, well } from "./diagnosis.ts";
+import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkLocalContract } from "./local.ts";
 import { checkClientEndpoint } from "./members.ts";
 
@@ -36,7 +36,7 @@ function checkContainers(
     .map((part) => `${part.labels[labels.service]} (${part.status})`);
   if (down.length === 0) {
     const running = `chain, simulator and ${nodes.length} nodes run in Compose project ${project}`;
-    return well("local cluster", running);
+    return healthy("local cluster", running);
   }
   const remedy = "run `dstack-cluster fault heal`, or `docker compose up --wait`";
   return failure("local cluster", `not running: ${down.join(", ")}`, remedy);

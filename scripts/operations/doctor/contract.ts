@@ -3,7 +3,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
 import { kmsReader } from "../deploy/kms.ts";
 import { type Membership, readMembership } from "../deploy/membership.ts";
-import { type Diagnosis, failure, well } from "./diagnosis.ts";
+import { type Diagnosis, failure, healthy } from "./diagnosis.ts";
 
 export const deployRemedy = "`dstack-cluster deploy` fixes it";
 
@@ -25,7 +25,7 @@ export async function checkContract(
   const progress = mandate === 0 ? "the cluster has not begun" : `mandate ${mandate}`;
   return [
     appId === contract
-      ? well("contract", `${contract}, ${progress}, owner ${owner}`)
+      ? healthy("contract", `${contract}, ${progress}, owner ${owner}`)
       : failure(
           "contract",
           `it takes keys of the app ${appId}`,
@@ -39,15 +39,15 @@ export async function checkContract(
 
 function checkComposeHash(hash: Bytes32, { composeHashes }: Membership): Diagnosis {
   return composeHashes.includes(hash)
-    ? well("compose hash", `${hash} is allowed`)
+    ? healthy("compose hash", `${hash} is allowed`)
     : failure("compose hash", `${hash} is not allowed: its nodes get no keys`, deployRemedy);
 }
 
 function checkDevices(wanted: readonly Bytes32[], membership: Membership): Diagnosis {
   const { allowAnyDevice, devices } = membership;
-  if (allowAnyDevice) return well("devices", "any may run it");
+  if (allowAnyDevice) return healthy("devices", "any may run it");
   const lacking = wanted.length - devices.length;
-  if (lacking === 0 && devices.length > 0) return well("devices", `${devices.length} allowed`);
+  if (lacking === 0 && devices.length > 0) return healthy("devices", `${devices.length} allowed`);
   const found = devices.length === 0 ? "none is allowed" : `${lacking} are not allowed`;
   return failure(
     "devices",
@@ -73,10 +73,10 @@ async function checkKms(
   const refused = osImages.filter((_, at) => allowed[at] === false);
   return [
     isRegistered
-      ? well("KMS registration", `${kms} knows the app`)
+      ? healthy("KMS registration", `${kms} knows the app`)
       : failure("KMS registration", `${kms} does not know the app: it gives no keys`, deployRemedy),
     root === membership.kmsRoot
-      ? well("KMS root", root)
+      ? healthy("KMS root", root)
       : failure(
           "KMS root",
           `the contract takes keys of ${membership.kmsRoot}, the KMS has ${root}`,

@@ -1,7 +1,7 @@
 /** Checks the PostgreSQL database in which members keep a mirror of events and jobs. It changes nothing there. */
 import { schema } from "../../../node/src/services/mirror/layout.ts";
-import { reasonOf } from "../../lib/failure.ts";
-import { type Diagnosis, doubtful, failure, well } from "./diagnosis.ts";
+import { describeError } from "../../lib/failure.ts";
+import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
 export type DatabaseOptions = {
   readonly timeoutMs: number;
@@ -41,11 +41,11 @@ export async function checkDatabase(
       return [failure(check, `${client.user} may not write the mirror at ${hostAndPort}`, remedy)];
     }
     if (mayWrite === null)
-      return [well(check, `${hostAndPort} takes the mirror, and has none yet`)];
+      return [healthy(check, `${hostAndPort} takes the mirror, and has none yet`)];
     const [row] = (await client.query(`SELECT revision FROM ${schema}.mirror`)).rows;
-    return [well(check, `${hostAndPort} has the mirror up to revision ${row?.revision ?? 0}`)];
+    return [healthy(check, `${hostAndPort} has the mirror up to revision ${row?.revision ?? 0}`)];
   } catch (error) {
-    const found = `${hostAndPort}: ${reasonOf(error)}`;
+    const found = `${hostAndPort}: ${describeError(error)}`;
     if (error instanceof DatabaseError || isBesideNodes) {
       return [failure(check, found, "check DATABASE_URL and DATABASE_PASSWORD")];
     }

@@ -1,6 +1,6 @@
 /** The result of one check, in one line: what was found, and the remedy unless it passed. */
 import { columns } from "../../lib/columns.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 
 export type Diagnosis = {
   readonly check: string;
@@ -10,7 +10,11 @@ export type Diagnosis = {
   readonly remedy?: string;
 };
 
-export const well = (check: string, found: string): Diagnosis => ({ check, result: "well", found });
+export const healthy = (check: string, found: string): Diagnosis => ({
+  check,
+  result: "well",
+  found,
+});
 
 export const doubtful = (check: string, found: string, remedy: string): Diagnosis => {
   return { check, result: "doubtful", found, remedy };
@@ -26,7 +30,7 @@ export async function catchAsFailure(
   check: string,
   remedy: string,
 ): Promise<readonly Diagnosis[]> {
-  return diagnoses.catch((error: unknown) => [failure(check, reasonOf(error), remedy)]);
+  return diagnoses.catch((error: unknown) => [failure(check, describeError(error), remedy)]);
 }
 
 const resultLabels = { well: "ok", doubtful: "warning", ill: "FAIL" } as const;

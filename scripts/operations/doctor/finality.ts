@@ -1,8 +1,8 @@
 /** Checks whether a KMS that reads only final blocks, as Phala Cloud's does, has seen all changes. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { type App, formatTimeLeft, readFinality } from "../deploy/finality.ts";
-import { type Diagnosis, doubtful, well } from "./diagnosis.ts";
+import { type Diagnosis, doubtful, healthy } from "./diagnosis.ts";
 
 const check = "finality";
 
@@ -10,7 +10,7 @@ export async function checkFinality(rpc: Endpoint, app: App): Promise<readonly D
   try {
     const { state, lagSeconds } = await readFinality(rpc, app);
     const lag = formatTimeLeft(lagSeconds);
-    if (state === "final") return [well(check, `all changes are final; a new one takes ${lag}`)];
+    if (state === "final") return [healthy(check, `all changes are final; a new one takes ${lag}`)];
     if (state === "unknown") {
       const found = `changes are final after ${lag}; ${rpc.name} cannot tell if all are`;
       return [doubtful(check, found, "allow that long after each change, as `doctor --wait` does")];
@@ -18,6 +18,8 @@ export async function checkFinality(rpc: Endpoint, app: App): Promise<readonly D
     const found = `a change is not final yet, so Phala Cloud's KMS ignores it for up to ${lag}`;
     return [doubtful(check, found, "start no CVM there until then: `doctor --wait` waits for it")];
   } catch (error) {
-    return [doubtful(check, reasonOf(error), "allow 20 minutes after each change on Phala Cloud")];
+    return [
+      doubtful(check, describeError(error), "allow 20 minutes after each change on Phala Cloud"),
+    ];
   }
 }

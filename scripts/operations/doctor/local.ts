@@ -1,13 +1,13 @@
 /** Checks the cluster that `start` runs on this machine. */
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { isRunning } from "../../lib/identity.ts";
 import { localRpcUrl, nodeName, nodeUrl } from "../../target/addresses.ts";
 import type { Layout } from "../../target/layout.ts";
 import type { ClusterRecord } from "../../target/record.ts";
 import { requireRunningRecord } from "../../target/runningCluster.ts";
 import { openContract } from "../verify/contract.ts";
-import { catchAsFailure, type Diagnosis, failure, well } from "./diagnosis.ts";
+import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts";
 import { checkEngine } from "./machine.ts";
 import { checkClientEndpoint } from "./members.ts";
 
@@ -19,7 +19,7 @@ export async function checkLocalCluster(
   try {
     record = requireRunningRecord(layout);
   } catch (error) {
-    return [failure("local cluster", reasonOf(error), `its logs are in ${layout.logDir}`)];
+    return [failure("local cluster", describeError(error), `its logs are in ${layout.logDir}`)];
   }
   const { basePort, deployment, dockerSocket, nodes } = record;
   const rpc = createRpcEndpoint(localRpcUrl(basePort), 0, timeoutMs);
@@ -48,7 +48,7 @@ export async function checkLocalContract(
   contract: string,
 ): Promise<readonly Diagnosis[]> {
   const { members } = await openContract([rpc], contract).read();
-  return [well("contract", `${contract} lists ${members.length} members`)];
+  return [healthy("contract", `${contract} lists ${members.length} members`)];
 }
 
 /** The record forgets a process that has ended, so the names follow from what a cluster needs. */
@@ -60,7 +60,7 @@ export function checkProcesses(
   const needed = ["chain", "simulator", ...nodes.map(({ number }) => nodeName(number))];
   const ended = needed.filter((name) => !running.includes(name));
   if (ended.length === 0)
-    return well("local cluster", `${running.length} processes run on ${dataDir}`);
+    return healthy("local cluster", `${running.length} processes run on ${dataDir}`);
   return failure("local cluster", `ended: ${ended.join(", ")}`, restartRemedy);
 }
 

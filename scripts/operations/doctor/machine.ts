@@ -2,10 +2,10 @@
 import type { Config } from "../../../node/src/config/config.ts";
 import { findWorkloadHost } from "../../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { get } from "../../target/request.ts";
 import type { Address } from "../deploy/deployment.ts";
-import { type Diagnosis, doubtful, failure, well } from "./diagnosis.ts";
+import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
 export async function checkPccs(
   { pccsUrl: url, pccsCertificate }: Pick<Config, "pccsUrl" | "pccsCertificate">,
@@ -18,7 +18,7 @@ export async function checkPccs(
     const remedy = `if the service is your own, set PCCS_CERTIFICATE to ${certificate}`;
     return [failure("PCCS", `no public authority vouches for the certificate of ${url}`, remedy)];
   }
-  if (status === 200) return [well("PCCS", `${url} serves collateral`)];
+  if (status === 200) return [healthy("PCCS", `${url} serves collateral`)];
   const remedy =
     "name another in PCCS_URL; nodes keep using their collateral for COLLATERAL_GRACE_MS";
   return [doubtful("PCCS", `${url} answers ${status}`, remedy)];
@@ -32,10 +32,12 @@ export async function checkEngine(socket: string): Promise<readonly Diagnosis[]>
       endpoint: "http://127.0.0.1",
       folder: "/",
     });
-    return [well(check, `${socket} offers ${capacity.cpu} processors and ${capacity.memoryMb} MB`)];
+    return [
+      healthy(check, `${socket} offers ${capacity.cpu} processors and ${capacity.memoryMb} MB`),
+    ];
   } catch (error) {
     const remedy = "expected Docker at DOCKER_SOCKET, and a user who may open that socket";
-    return [failure(check, reasonOf(error), remedy)];
+    return [failure(check, describeError(error), remedy)];
   }
 }
 
@@ -45,7 +47,7 @@ export async function checkGuestAgent(
 ): Promise<readonly Diagnosis[]> {
   const { appId, instanceId, composeHash } = await createGuestAgent(endpoint).info();
   const summary = `instance ${instanceId}, compose hash ${composeHash}`;
-  if (`0x${appId}` === contract) return [well("guest agent", summary)];
+  if (`0x${appId}` === contract) return [healthy("guest agent", summary)];
   const remedy = `deploy the CVM with the app id ${contract.slice(2)}`;
   return [failure("guest agent", `it is of the app ${appId}, not of the contract's`, remedy)];
 }

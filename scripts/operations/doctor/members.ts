@@ -9,7 +9,7 @@ import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { readCertificateKey } from "../../../node/src/transport/identity.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { findMissingEntries } from "../deploy/allowlists.ts";
@@ -20,7 +20,7 @@ import { formatEther } from "../deploy/report.ts";
 import { fetchMeasurements } from "../deploy/running.ts";
 import { openContract } from "../verify/contract.ts";
 import { createNodeClient } from "../verify/node.ts";
-import { type Diagnosis, doubtful, failure, well } from "./diagnosis.ts";
+import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
 const daysMin = 30;
 const fundRemedy = "send it ether, or `dstack-cluster deploy` does";
@@ -61,7 +61,7 @@ function checkGas({ name, member: { id } }: Subject, balance: bigint, daily: big
   const check = `${name}: gas`;
   const days = daily === 0n ? Number.POSITIVE_INFINITY : Number(balance / daily);
   const found = `${formatEther(balance)} in ${id}, for ${days} days at today's price`;
-  if (days >= daysMin) return well(check, found);
+  if (days >= daysMin) return healthy(check, found);
   return days < 1 ? failure(check, found, fundRemedy) : doubtful(check, found, fundRemedy);
 }
 
@@ -90,7 +90,7 @@ export async function checkClientEndpoint(
     const away = (status.kind === "none" ? [] : status.value.away).map(
       ({ part, since, reason, affects }) => `the ${part} since ${since} (${reason}): ${affects}`,
     );
-    if (away.length === 0) return well(check, `${endpoint} serves`);
+    if (away.length === 0) return healthy(check, `${endpoint} serves`);
     return failure(
       check,
       `${endpoint} serves, but without ${away.join("; and without ")}`,
@@ -124,7 +124,7 @@ async function checkAllowlists(
   });
   const lacking = findMissingEntries(runs, lists);
   const check = `${name}: lists`;
-  if (lacking.length === 0) return [well(check, "the contract allows what it runs")];
+  if (lacking.length === 0) return [healthy(check, "the contract allows what it runs")];
   const remedy = `\`dstack-cluster deploy ${lacking.join(" ")}\` fixes it`;
   return [failure(check, "the contract does not allow what it runs: it is removed", remedy)];
 }
@@ -142,11 +142,11 @@ async function checkPeerEndpoint({ name, member }: Subject, timeoutMs: number): 
   try {
     await once(socket, "secureConnect", { signal: AbortSignal.timeout(timeoutMs) });
     const isItself = readCertificateKey(socket.getPeerX509Certificate()) === bootKey;
-    if (isItself) return well(check, `${peerEndpoint} has its boot key`);
+    if (isItself) return healthy(check, `${peerEndpoint} has its boot key`);
     const remedy = "another machine is there, or it restarted just now: run `doctor` again";
     return failure(check, `${peerEndpoint} has another key than the contract names`, remedy);
   } catch (error) {
-    return failure(check, `${peerEndpoint}: ${reasonOf(error)}`, unreachableRemedy);
+    return failure(check, `${peerEndpoint}: ${describeError(error)}`, unreachableRemedy);
   } finally {
     socket.on("error", () => undefined).destroy();
   }

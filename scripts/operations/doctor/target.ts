@@ -7,7 +7,7 @@ import { type Config, readConfig } from "../../../node/src/config/config.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { ComposeCluster } from "../../target/cluster.ts";
 import { findComposeCluster, openNamedProject } from "../../target/find.ts";
-import { type Layout, layoutOf } from "../../target/layout.ts";
+import { createLayout, type Layout } from "../../target/layout.ts";
 import type { LocalOptions } from "../../target/options.ts";
 import { type Deployment, readDeployment } from "../deploy/deployment.ts";
 import { readEnvironment } from "../deploy/files.ts";
@@ -33,7 +33,7 @@ export async function findTarget(
   }: Pick<DoctorOptions, "dir" | "named" | keyof LocalOptions>,
   environment: Environment,
 ): Promise<Target> {
-  const local = layoutOf(dataDir);
+  const local = createLayout(dataDir);
   if (named === "dataDir") return { local };
   if (project !== undefined) return { compose: await openNamedProject(project) };
   const { CONTRACT_ADDRESS } = environment;

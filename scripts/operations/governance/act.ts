@@ -29,13 +29,13 @@ const callMsMax = 30_000;
 
 /** @throws UsageError, ChangeError; Error with the contract's reason to refuse */
 export async function act(
-  where: JobsOptions,
+  options: JobsOptions,
   { act, signing }: { readonly act: GovernanceAction; readonly signing: SigningOptions },
 ): Promise<Result> {
   const { yes, governance: _, ...signer } = signing;
-  const { rpc, address } = await resolveGovernance(where, signing.governance);
-  const by = where.rpc === undefined ? localSigner(signer) : signer;
-  const isDevelopment = where.rpc === undefined || by.unlocked !== undefined;
+  const { rpc, address } = await resolveGovernance(options, signing.governance);
+  const by = options.rpc === undefined ? localSigner(signer) : signer;
+  const isDevelopment = options.rpc === undefined || by.unlocked !== undefined;
   if (isDevelopment) await mine(rpc);
   const at = { rpc, parts: await readGovernanceAddresses(rpc, address) };
   const price = 2n * (await viemAt(rpc).getGasPrice());
@@ -65,7 +65,7 @@ export async function act(
   const result = await confirmAndSend(rpc, steps, { signer: activeSigner, price, yes }, about);
   if (id === undefined || result.text !== undefined) return result;
   const isDone = result.exitCode === exitCodes.done;
-  const again = formatFollowUpOptions(where, { ...signing, governance: address });
+  const again = formatFollowUpOptions(options, { ...signing, governance: address });
   const text = await formatNextSteps({ kind: act.kind, id, isDone, again }, at).catch(
     (error: Error) =>
       `It is sent. The proposal's id is ${id}; its state is not known: ${error.message}`,
@@ -74,12 +74,12 @@ export async function act(
 }
 
 /** @throws UsageError, ChangeError if it is not clear which governance is meant */
-export async function resolveGovernance(where: JobsOptions, governance: string | undefined) {
+export async function resolveGovernance(options: JobsOptions, governance: string | undefined) {
   if (governance !== undefined)
-    return { rpc: await findChain(where, callMsMax), address: governance };
-  if (where.rpc !== undefined)
+    return { rpc: await findChain(options, callMsMax), address: governance };
+  if (options.rpc !== undefined)
     throw new UsageError("--rpc also needs --governance, the address of the governance contract");
-  const { rpc, contract } = await findContract(where, callMsMax);
+  const { rpc, contract } = await findContract(options, callMsMax);
   return { rpc, address: await findDevelopmentGovernance(rpc, contract) };
 }
 

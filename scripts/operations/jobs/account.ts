@@ -3,7 +3,7 @@ import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { revertText } from "../../../node/src/chain/errors.ts";
 import { signerAddress } from "../../../node/src/services/signed.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { viemAt, waitForReceipt } from "../../lib/viem.ts";
 
 type HexText = `0x${string}`;
@@ -41,7 +41,8 @@ export function createAccount(privateKey: string, rpc: Endpoint): Account {
         .estimateGas({ ...call, account: address, prepare: false })
         .catch((error: unknown) => {
           const reverted = error instanceof RpcRefusal ? error.revertData : null;
-          const reason = reverted === null ? reasonOf(error) : revertText(reverted, jobBookErrors);
+          const reason =
+            reverted === null ? describeError(error) : revertText(reverted, jobBookErrors);
           throw new Error(`cannot ${purpose}: ${reason}`, { cause: error });
         });
       const { privateKeyToAccount } = await import("viem/accounts");

@@ -15,7 +15,7 @@ import type { Tier } from "../../../node/src/services/jobs/tiers.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Content } from "../worker/content.ts";
 import type { Market } from "../worker/market.ts";
 import type { Account } from "./account.ts";
@@ -127,9 +127,12 @@ export async function postFunded(
     await market.ask("POST /api/v1/jobs/:id/description", { params: { id }, body: body });
   } catch (error) {
     const remedy = `"job cancel ${id}" calls it off`;
-    throw new Error(`${id} is funded, and no worker can begin: ${reasonOf(error)}; ${remedy}`, {
-      cause: error,
-    });
+    throw new Error(
+      `${id} is funded, and no worker can begin: ${describeError(error)}; ${remedy}`,
+      {
+        cause: error,
+      },
+    );
   }
   return { id, inputs, reviewSeconds, feePercent };
 }
@@ -138,7 +141,7 @@ export async function postFunded(
 async function requirePredecessors(market: Market, ids: readonly string[]): Promise<void> {
   for (const id of ids) {
     const { creator, status } = await fetchJob(market, id).catch((error: unknown) => {
-      throw new UsageError(`--after ${id}: ${reasonOf(error)}`);
+      throw new UsageError(`--after ${id}: ${describeError(error)}`);
     });
     if (creator !== market.address) {
       throw new UsageError(
@@ -168,7 +171,7 @@ export async function readJobFiles({ module: program, inputs: names }: JobSpec):
   const all = new Map<string, Uint8Array>();
   async function add(option: string, file: string): Promise<string> {
     const bytes = await readFile(file).catch((error: unknown) => {
-      throw new UsageError(`${option} ${file}: ${reasonOf(error).replace(`${file}: `, "")}`);
+      throw new UsageError(`${option} ${file}: ${describeError(error).replace(`${file}: `, "")}`);
     });
     if (bytes.length > fileBytesMax) {
       const most = `expected at most ${fileBytesMax} bytes, got ${bytes.length}`;

@@ -3,7 +3,7 @@ import { constants, copyFile, lstat, readFile, writeFile } from "node:fs/promise
 import { join } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Content } from "../worker/content.ts";
 
 type ResultFiles = {
@@ -38,7 +38,7 @@ export async function writeResult(
   const unwritten: UnwrittenPath[] = [];
   for (const { cid, path } of resolveResultPaths(job)) {
     await copyInside(dir, cid, path).catch((error: unknown) => {
-      unwritten.push({ path, reason: reasonOf(error) });
+      unwritten.push({ path, reason: describeError(error) });
     });
   }
   return unwritten;

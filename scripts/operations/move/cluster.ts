@@ -7,7 +7,7 @@ import { readWorkloads, workloadsContract } from "../../../node/src/chain/contra
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { WorkloadRole } from "../../../node/src/runtime/ports.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { defaultTransport } from "../../target/transport.ts";
@@ -134,7 +134,7 @@ async function signIn({ url, token, password }: ClusterAccess, side: string) {
   } catch (cause) {
     etcd?.close();
     if (!hasPermissions) throw cause;
-    const reason = reasonOf(cause).replace(/: expected --user.*/, "");
+    const reason = describeError(cause).replace(/: expected --user.*/, "");
     const ways = `--${side}-token, or its password in ${side.toUpperCase()}_PASSWORD`;
     throw new UsageError(`${reason}: expected root's login token in ${ways}`, { cause });
   }
@@ -150,7 +150,7 @@ async function call<Answer>(url: string, path: string, init: RequestInit): Promi
     return JSON.parse(text) as Answer;
   } catch (cause) {
     const hint = url.startsWith("https:") ? "; reach a CVM through `dstack-cluster connect`" : "";
-    throw new Error(`${new URL(path, url)}: ${reasonOf(cause)}${hint}`, { cause });
+    throw new Error(`${new URL(path, url)}: ${describeError(cause)}${hint}`, { cause });
   }
 }
 

@@ -5,7 +5,7 @@
 import { createHash, type Hash, hash } from "node:crypto";
 import { services } from "../../../node/src/services/registry.ts";
 import { errors } from "../../../node/src/stateMachine/etcd/errors.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Etcd } from "../store/etcd.ts";
 import type { SavedKey, SavedKeys } from "../store/file.ts";
 import { servicesPrefix } from "../store/leftOut.ts";
@@ -158,7 +158,7 @@ export async function copyKeys(
       await deleteKeys(etcd, toDelete.get(table) ?? []);
       await restoreKeys(etcd, withValues(toPut.get(table) ?? [], old), "overwrite");
     } catch (error) {
-      if (table === "" || !reasonOf(error).includes(errors.guardedKey[0])) throw error;
+      if (table === "" || !describeError(error).includes(errors.guardedKey[0])) throw error;
       guarded.push(table);
     }
   }

@@ -8,7 +8,7 @@ import { parseDocument, type ScalarTag } from "yaml";
 import { z } from "zod";
 import { readText } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { isByDigest } from "./image.ts";
 
 const nodePorts = [8_080, 8_181];
@@ -88,7 +88,7 @@ export function readFurtherServices(file: string): FurtherServices {
   try {
     content = parseComposeYaml(readText(file));
   } catch (error) {
-    throw refuse([reasonOf(error)]);
+    throw refuse([describeError(error)]);
   }
   const read = furtherServicesSchema.safeParse(content);
   if (!read.success) {

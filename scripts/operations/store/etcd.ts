@@ -3,7 +3,7 @@
 import { createSecureContext } from "node:tls";
 import { readResponseBody } from "../../../node/src/runtime/calls/httpResponse.ts";
 import { readPem } from "../../../node/src/textFile.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { createFailover, MemberError, UnknownOutcomeError } from "../../target/failover.ts";
 import { pinAdvice } from "../../target/tls.ts";
 import { createTransport, defaultTransport, type Transport } from "../../target/transport.ts";
@@ -92,7 +92,7 @@ export async function openEtcd(access: Access): Promise<Etcd> {
     }
 
     const answer = await post(url, call, signal).catch((error: NodeJS.ErrnoException) => {
-      const reason = reasonOf(signal.aborted ? signal.reason : error);
+      const reason = describeError(signal.aborted ? signal.reason : error);
       return fail(`${url}: ${reason}${pinAdvice(error)}`, error);
     });
     return unavailable.includes(answer.status) ? fail(refusalIn(answer), null) : answer;

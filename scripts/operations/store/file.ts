@@ -8,7 +8,7 @@ import { createWriteStream } from "node:fs";
 import { rm } from "node:fs/promises";
 import { linesIn } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { type Input, openInput } from "./input.ts";
 
 /** Key and value in base64, as etcd's JSON has them. */
@@ -43,7 +43,7 @@ export async function writeSaved(
   const to = isFile ? createWriteStream(file, { flags: "wx", mode: 0o600 }) : process.stdout;
   if (isFile) {
     await once(to, "open").catch((error: unknown) => {
-      const reason = reasonOf(error).replace(/; expected .*/, "");
+      const reason = describeError(error).replace(/; expected .*/, "");
       throw new UsageError(`expected a new file: ${reason}`);
     });
   }
@@ -79,7 +79,7 @@ export async function readSaved(
   visit: (saved: SavedKey) => void = () => undefined,
 ): Promise<SavedFile> {
   const input = await openInput(file).catch((error: unknown) => {
-    throw new UsageError(reasonOf(error));
+    throw new UsageError(describeError(error));
   });
   const lineOfKey = new Map<string, number>();
   try {
@@ -137,7 +137,7 @@ async function* readLines(file: string, input: Input): AsyncGenerator<Line, void
       yield { fields: parseLine(text, number), number };
     }
   } catch (error) {
-    throw new UsageError(`${file}: ${reasonOf(error)}`);
+    throw new UsageError(`${file}: ${describeError(error)}`);
   }
 }
 

@@ -8,7 +8,7 @@ import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 
 export type Input = {
   /** Reads from the start. */
@@ -70,7 +70,7 @@ async function openUnnamed(): Promise<FileHandle> {
 
 function failToCopy(error: unknown): never {
   throw new Error(
-    `cannot keep a copy of the input in ${tmpdir()}: ${reasonOf(error)}; set TMPDIR to a folder with room for it, or restore from a file`,
+    `cannot keep a copy of the input in ${tmpdir()}: ${describeError(error)}; set TMPDIR to a folder with room for it, or restore from a file`,
   );
 }
 

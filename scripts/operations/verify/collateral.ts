@@ -13,7 +13,7 @@ import { fetchCollateral } from "../../../node/src/tee/collateral/pccs.ts";
 import type { Certificate } from "../../../node/src/tee/quote/certificates.ts";
 import { formatModel } from "../../../node/src/tee/quote/pck.ts";
 import { QuoteError, unverifiable } from "../../../node/src/tee/quote/quote.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { AttestationPolicy } from "./evidenceTypes.ts";
 
 export type SourceOptions = {
@@ -47,7 +47,7 @@ export function createCollateralSource(
       fetched.set(model, fetching);
       return await fetching.catch((error: unknown) => {
         throw unverifiable(
-          `there is no collateral for ${model} at ${new URL(url).host}: ${reasonOf(error)}`,
+          `there is no collateral for ${model} at ${new URL(url).host}: ${describeError(error)}`,
         );
       });
     };

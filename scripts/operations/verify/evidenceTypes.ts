@@ -6,7 +6,7 @@ import type { Collateral } from "../../../node/src/tee/collateral/collateral.ts"
 import type { Certificate } from "../../../node/src/tee/quote/certificates.ts";
 import type { Pck } from "../../../node/src/tee/quote/pck.ts";
 
-/** The standards by which a member's evidence is judged. */
+/** The policy that a member's evidence is checked against. */
 export type AttestationPolicy = {
   readonly cluster: { readonly chainId: number; readonly contract: string };
   /** The newest block, as the verifier's endpoints show it. */

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { createCheckpointSignerRecoverer } from "../../../node/src/chain/signed/checkpointTypedData.ts";
 import type { BootKey, MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { checkBootKey, type LogClient } from "./bootKey.ts";
 import { checkChannel } from "./channel.ts";
 import type { ClusterOnChain } from "./contract.ts";
@@ -143,7 +143,7 @@ async function examineMember(
     return await examineResponse(subject, attestation.value, { subjects, examination, logs });
   } catch (error) {
     // A bad response fails only its own member.
-    const found = { expected: "answers that can be judged", actual: reasonOf(error) };
+    const found = { expected: "answers that can be judged", actual: describeError(error) };
     return { findings: [failed("chain of trust", "examination", found)], ownRoot: null };
   }
 }

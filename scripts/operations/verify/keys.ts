@@ -12,7 +12,7 @@ import {
 } from "../../../node/src/services/privacy/keyStatement.ts";
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { DisprovedError, requireAttested } from "./attestedStatement.ts";
 import { createCollateralSource } from "./collateral.ts";
 import { openContract } from "./contract.ts";
@@ -81,7 +81,7 @@ export function checkKeysBy({
     const quoted = { member: listed, quote, eventLog };
     await requireAttested(statement, quoted, standards).catch((error: unknown) => {
       if (error instanceof DisprovedError) return refuse(error.message);
-      throw new Error(`the key of ${member}: ${reasonOf(error)}`, { cause: error });
+      throw new Error(`the key of ${member}: ${describeError(error)}`, { cause: error });
     });
   };
 }

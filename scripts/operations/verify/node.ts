@@ -1,8 +1,8 @@
 /** Reads a node's responses, with limits on their size and time. None of them is trusted. */
 import { z } from "zod";
 import { collateralSchema } from "../../../node/src/tee/collateral/collateral.ts";
-import { reasonOf } from "../../lib/failure.ts";
-import { type Answer, get, type TlsPeer } from "../../target/request.ts";
+import { describeError } from "../../lib/failure.ts";
+import { get, type TextResponse, type TlsPeer } from "../../target/request.ts";
 
 /** A response of the expected shape, or why there is none. */
 export type Fetched<Value> =
@@ -100,7 +100,7 @@ export function createNodeClient(origin: string, timeoutMs: number): NodeClient 
         peers.push(response.peer);
         return parseResponse(schema, url, response);
       } catch (error) {
-        return none(`${url.pathname}: ${reasonOf(error)}`);
+        return none(`${url.pathname}: ${describeError(error)}`);
       }
     },
   };
@@ -109,7 +109,7 @@ export function createNodeClient(origin: string, timeoutMs: number): NodeClient 
 function parseResponse<Schema extends z.ZodType>(
   schema: Schema,
   { pathname }: URL,
-  { status, text }: Answer,
+  { status, text }: TextResponse,
 ): Fetched<z.infer<Schema>> {
   if (status !== 200) return none(`${pathname}: status ${status}${parseProblemDetail(text)}`);
   const parsed = schema.safeParse(JSON.parse(text));

@@ -2,7 +2,7 @@
 import type { TcbStatus } from "../../../node/src/runtime/attestation.ts";
 import type { LocalOptions } from "../../target/options.ts";
 
-/** The options that `withStandards` defines. */
+/** The options that `withAttestationOptions` defines. */
 export type AttestationPolicy = Omit<
   VerifyOptions,
   "target" | "rpc" | "contract" | "quorum" | "verbose" | "cluster" | keyof LocalOptions

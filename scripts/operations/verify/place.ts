@@ -7,10 +7,10 @@ import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
 import { defaultDataDir } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { localRpcUrl, nodeName } from "../../target/addresses.ts";
 import { findComposeCluster, findMember, findRecord } from "../../target/find.ts";
-import { attestationRoot, layoutOf } from "../../target/layout.ts";
+import { attestationRoot, createLayout } from "../../target/layout.ts";
 import { type ClusterRecord, readRecord } from "../../target/record.ts";
 import { requireRunningRecord } from "../../target/runningCluster.ts";
 import { createNodeClient, statusSchema } from "./node.ts";
@@ -53,7 +53,8 @@ export async function findComposeTarget(options: VerifyOptions): Promise<Compose
   const { rpc, root, dataDir, compose, target, timeoutMs } = options;
   if (compose === undefined && rpc.length > 0 && root !== "dev") return null;
   // A check changes nothing, so a data directory without a cluster does not rule out Compose.
-  const allowsCompose = dataDir === defaultDataDir || readRecord(layoutOf(dataDir).record) === null;
+  const allowsCompose =
+    dataDir === defaultDataDir || readRecord(createLayout(dataDir).record) === null;
   const cluster = await findComposeCluster({ dataDir, compose, allowsCompose }, target);
   if (cluster === null) return null;
   const [contract, pem] = await Promise.all([cluster.readContract(), cluster.readRoot()]);
@@ -127,14 +128,14 @@ function rootIn(file: string): Certificate {
   try {
     return readRoot(bytes);
   } catch (error) {
-    const reason = error instanceof CertificateError ? `it ${error.message}` : reasonOf(error);
+    const reason = error instanceof CertificateError ? `it ${error.message}` : describeError(error);
     throw new Error(`${file} is no root certificate, PEM or DER: ${reason}`, { cause: error });
   }
 }
 
 /** @throws ChangeError that says how to start the local cluster */
 function runningChain({ dataDir }: VerifyOptions): string {
-  return localRpcUrl(requireRunningRecord(layoutOf(dataDir)).basePort);
+  return localRpcUrl(requireRunningRecord(createLayout(dataDir)).basePort);
 }
 
 function missingChain({ target, dataDir }: VerifyOptions): string {
@@ -145,7 +146,7 @@ function missingChain({ target, dataDir }: VerifyOptions): string {
 }
 
 function developmentRoot(dataDir: string): string {
-  const record = readRecord(layoutOf(dataDir).record);
+  const record = readRecord(createLayout(dataDir).record);
   if (record !== null) return attestationRoot(record.socketDir);
   throw new UsageError(
     `--root dev is a local cluster's, and there is none in ${dataDir}: name its --data-dir, or its project with --compose or COMPOSE_PROJECT_NAME`,
@@ -165,6 +166,6 @@ function usable<Value>(read: () => Value): Value {
   try {
     return read();
   } catch (error) {
-    throw new UsageError(reasonOf(error), { cause: error });
+    throw new UsageError(describeError(error), { cause: error });
   }
 }

@@ -73,13 +73,13 @@ async function queryNode(
   timeoutMs: number,
 ): Promise<Omit<MemberResponses, "member" | "endpoint">> {
   const nonce = randomBytes(32).toString("hex");
-  const line = createNodeClient(endpoint, timeoutMs);
+  const client = createNodeClient(endpoint, timeoutMs);
   const [attestation, status, listed] = await Promise.all([
-    line.fetchJson(attestationSchema, `/attestation?nonce=${nonce}`),
-    line.fetchJson(statusSchema, "/status"),
-    line.fetchJson(membersSchema, "/members"),
+    client.fetchJson(attestationSchema, `/attestation?nonce=${nonce}`),
+    client.fetchJson(statusSchema, "/status"),
+    client.fetchJson(membersSchema, "/members"),
   ]);
-  return { nonce, line, attestation, status, members: listed };
+  return { nonce, line: client, attestation, status, members: listed };
 }
 
 function parseOrigin(url: string | null): string | null {

@@ -1,7 +1,7 @@
 /** Finds the cluster that the options name, verifies it and builds the report. */
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf, StartError } from "../../lib/failure.ts";
+import { describeError, StartError } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import type { VerifyOptions } from "./options.ts";
 import { findComposeTarget, loadTrust, resolveTarget, resolveVerifyTarget } from "./place.ts";
@@ -11,14 +11,14 @@ import { verifyCluster } from "./verify.ts";
 /**
  * For commands that mention members only when they refuse a cluster.
  *
- * @throws UsageError; Error if the chain cannot say
+ * @throws UsageError; Error if the chain cannot be read
  */
-export async function judge(options: VerifyOptions): Promise<Report> {
+export async function verifyAndNameFailures(options: VerifyOptions): Promise<Report> {
   const report = await examineCluster(options);
   return report.verdict.members.every(({ passes }) => passes) ? report : withMemberNames(report);
 }
 
-/** Names come from the chain, like everything else that is believed here. */
+/** Names come from the chain, like everything else that is trusted here. */
 export async function withMemberNames(report: Report): Promise<Report> {
   const { place, verdict } = report;
   const [rpc] = place.endpoints;
@@ -28,9 +28,9 @@ export async function withMemberNames(report: Report): Promise<Report> {
   return { ...report, place: { ...place, nodeNames } };
 }
 
-export async function examineCluster(given: VerifyOptions): Promise<Report> {
+export async function examineCluster(requested: VerifyOptions): Promise<Report> {
   try {
-    const options = await resolveTarget(given);
+    const options = await resolveTarget(requested);
     const composed = await findComposeTarget(options);
     const trust = loadTrust(options, composed);
     const place = await resolveVerifyTarget(options, composed);
@@ -39,7 +39,7 @@ export async function examineCluster(given: VerifyOptions): Promise<Report> {
     return { verdict, place, trust, quorumIsEnough, isVerbose };
   } catch (error) {
     // On one line, because much of it comes from nodes and endpoints.
-    const reason = printable(reasonOf(error));
+    const reason = printable(describeError(error));
     // An unreadable data directory counts as a wrong option too.
     const isMisused = error instanceof UsageError || error instanceof StartError;
     throw new (isMisused ? UsageError : Error)(reason, { cause: error });

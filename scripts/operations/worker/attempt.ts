@@ -10,7 +10,7 @@ import { envRoute } from "../../../node/src/services/jobs/openEnv.ts";
 import { isPlainPath, resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import type { Description } from "../../../node/src/services/jobs/schema.ts";
 import { type Env, openEnv } from "../../../node/src/services/sealedEnv.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import type { Content } from "./content.ts";
 import { openFolders, workerId } from "./folders.ts";
 import { createLogSender } from "./log.ts";
@@ -67,7 +67,7 @@ export function startAttempt(id: string, options: AttemptOptions): Attempt {
   return {
     job: id,
     ended: runAttempt(id, options, { ending, resting }).catch((error: unknown) => {
-      options.say(`${id}: lost: ${reasonOf(error)}`);
+      options.say(`${id}: lost: ${describeError(error)}`);
       return "lost" as const;
     }),
     giveBack: () => ending.abort(new Error("this worker has no time for it")),
@@ -125,9 +125,9 @@ async function runAttempt(
   } catch (error) {
     if (lease.isLost() || (error instanceof RefusedError && !ending.signal.aborted)) throw error;
     const isGivenBack = ending.signal.aborted;
-    const reason = (hidesOutput ? summary : null) ?? reasonOf(error);
+    const reason = (hidesOutput ? summary : null) ?? describeError(error);
     await (isGivenBack ? report("release") : report("fail", { error: reason }));
-    say(isGivenBack ? `${id}: given back` : `${id}: failed: ${reasonOf(error)}`);
+    say(isGivenBack ? `${id}: given back` : `${id}: failed: ${describeError(error)}`);
     return isGivenBack ? "released" : "failed";
   } finally {
     log?.end();

@@ -12,7 +12,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { z } from "zod";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { spawnJobProcess } from "./child.ts";
 import type { Program, ProgramExit, RunningProgram, Task } from "./program.ts";
 
@@ -54,7 +54,7 @@ export async function requireDocker(): Promise<void> {
     try {
       return JSON.parse(await docker([what, "--format", "{{json .}}"]));
     } catch (error) {
-      throw new Error(`--docker: ${reasonOf(error)}`, { cause: error });
+      throw new Error(`--docker: ${describeError(error)}`, { cause: error });
     }
   };
   const components = versionSchema.safeParse(await query("version")).data?.Server.Components ?? [];
@@ -77,7 +77,7 @@ export async function removeLeftContainers(owner: string): Promise<void> {
     const left = await docker(["ps", "--all", "--quiet", "--filter", `label=${ownerLabel(owner)}`]);
     if (left !== "") await docker(["rm", "--force", ...left.split("\n")]);
   } catch (error) {
-    throw new Error(`--docker: ${reasonOf(error)}`, { cause: error });
+    throw new Error(`--docker: ${describeError(error)}`, { cause: error });
   }
 }
 

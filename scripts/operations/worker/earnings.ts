@@ -5,7 +5,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import * as Value from "ox/Value";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { type Account, fundOnDevelopmentChain } from "../jobs/account.ts";
 import { hasVersion } from "../jobs/book.ts";
@@ -49,7 +49,7 @@ export async function settleEarnings(
   for (let isLast = false; !isLast; ) {
     isLast = ending.aborted;
     await settleDecided({ ...earnings, say }).catch((error: unknown) => {
-      say(`what was earned is not known: ${reasonOf(error)}`);
+      say(`what was earned is not known: ${describeError(error)}`);
     });
     if (!isLast) await pause(pollIntervalMs, undefined, { signal: ending }).catch(() => undefined);
   }
@@ -71,7 +71,7 @@ async function settleDecided(earnings: EarningsContext): Promise<void> {
         say(`${job.id}: ${obstacle}; anyone can settle it, by "job settle ${job.id}"`);
       }
     } catch (error) {
-      say(`${job.id}: not settled yet: ${reasonOf(error)}`);
+      say(`${job.id}: not settled yet: ${describeError(error)}`);
     }
   }
 }

@@ -3,7 +3,7 @@ import type { Account } from "../../../node/client/index.ts";
 import { signUpload } from "../../../node/src/services/content/uploaders.ts";
 import { type Signer, signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
-import { domainAt, exchange, openClient, type Raw } from "../../target/client.ts";
+import { domainAt, exchange, openClient, type TransferOptions } from "../../target/client.ts";
 import { createFailover } from "../../target/failover.ts";
 
 /** `contract`: the cluster's membership contract. */
@@ -11,18 +11,18 @@ export type Market = Domain & {
   /** The worker's address. */
   readonly address: string;
   /** @param route as the service declares it @throws RefusedError, UnansweredError */
-  signedCall<Answer>(route: string, body?: object, params?: Params): Promise<Answer>;
+  signedCall<Result>(route: string, body?: object, params?: Params): Promise<Result>;
   /** Calls without a signature. */
-  ask<Answer>(
+  ask<Result>(
     route: string,
-    given?: { readonly params?: Params; readonly query?: Params; readonly body?: unknown },
-  ): Promise<Answer>;
+    options?: { readonly params?: Params; readonly query?: Params; readonly body?: unknown },
+  ): Promise<Result>;
   /** Returns the members' signed proof of what a key holds. */
   proof(key: string): Promise<string>;
   /** @returns the query for the upload of a file */
   signUpload(cid: string): string;
-  /** Transfers bytes. Any member may answer. */
-  raw(method: "GET" | "POST", path: string, given: Raw): Promise<Uint8Array>;
+  /** Transfers bytes. Any member may respond. */
+  raw(method: "GET" | "POST", path: string, options: TransferOptions): Promise<Uint8Array>;
 };
 
 type Params = Readonly<Record<string, string>>;
@@ -31,7 +31,7 @@ export type MarketOptions = {
   /** URLs of members. */
   readonly members: readonly string[];
   readonly signer: Signer;
-  /** The only cluster for which it signs; null: the one that answers. */
+  /** The only cluster for which it signs; null: the one that responds. */
   readonly contract: string | null;
   /** From `login`; sent with every call. */
   readonly token?: string | undefined;
@@ -44,10 +44,10 @@ export async function openMarket({
   token,
 }: MarketOptions): Promise<Market> {
   const domain = await domainAt(members, contract);
-  // The member that answers checks the routes: the services come from the cluster, not from this program.
+  // The member that responds checks the routes: the services come from the cluster, not from this program.
   const client = openClient(members, token);
   const { call } = client.service<never>() as unknown as {
-    call(route: string, given: object): Promise<never>;
+    call(route: string, options: object): Promise<never>;
   };
   const failover = createFailover(members);
   const address = signerAddress(signer);
@@ -60,9 +60,9 @@ export async function openMarket({
     ...domain,
     signedCall: (route, body = {}, params = {}) =>
       signed.call(route as `POST /${string}`, { params, body }) as Promise<never>,
-    ask: (route, given = {}) => call(route, given),
+    ask: (route, options = {}) => call(route, options),
     proof: (key) => client.proof(key),
     signUpload: (cid) => signUpload(signer, domain, cid),
-    raw: (method, path, given) => exchange({ failover, token }, method, path, given),
+    raw: (method, path, options) => exchange({ failover, token }, method, path, options),
   };
 }

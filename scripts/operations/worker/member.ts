@@ -4,7 +4,7 @@ import type { Signer } from "../../../node/src/services/signed.ts";
 import { readText } from "../../../node/src/textFile.ts";
 import { openCandidateEnclave } from "../../contracts/candidates.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 
 const timeoutMs = 10_000;
 
@@ -17,7 +17,7 @@ export async function openMemberWallet(
     const walletSecret = secretFile === undefined ? null : readWalletSecret(secretFile);
     return (await openCandidateEnclave({ endpoint, timeoutMs, walletSecret })).wallet;
   } catch (error) {
-    throw new UsageError(`--agent ${endpoint}: ${reasonOf(error)}`);
+    throw new UsageError(`--agent ${endpoint}: ${describeError(error)}`);
   }
 }
 

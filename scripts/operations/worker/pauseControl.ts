@@ -17,7 +17,7 @@ export function createPauseControl(): PauseControl {
   let isPaused = false;
   let changing: Promise<void> = Promise.resolve();
 
-  // Changes go one after the other: of two at once, nobody knows which is the last.
+  // Changes run one after the other, because concurrent ones could finish in any order.
   function adjust(): void {
     changing = changing.then(async () => {
       const shouldPause = requestedBy.size > 0;

@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { RefusedError } from "../../../node/client/index.ts";
 import type { Description } from "../../../node/src/services/jobs/schema.ts";
 import type { Capabilities } from "../../../node/src/services/market/workers.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { describeError } from "../../lib/failure.ts";
 import { type Attempt, type AttemptOptions, type Outcome, startAttempt } from "./attempt.ts";
 import type { Policy } from "./device/policy.ts";
 import { watchDevice } from "./device/watch.ts";
@@ -84,7 +84,7 @@ async function fetchOffers({ market, say }: WorkerOptions): Promise<readonly Off
   try {
     return await market.ask<readonly Offer[]>("GET /api/v1/jobs/available", { query });
   } catch (error) {
-    say(`no offers: ${reasonOf(error)}`);
+    say(`no offers: ${describeError(error)}`);
     return [];
   }
 }

@@ -5,7 +5,7 @@ import { type ClusterContainers, paths } from "./parts.ts";
 import { runOnVolumes } from "./runOnVolumes.ts";
 
 /** @throws ChangeError */
-export async function contractOf([node]: ClusterContainers["nodes"]): Promise<string> {
+export async function readContractAddress([node]: ClusterContainers["nodes"]): Promise<string> {
   const text = node === undefined ? "" : await runOnVolumes(node, [`cat ${paths.contractFile}`]);
   const contract = /^CONTRACT_ADDRESS=(0x[0-9a-fA-F]{40})$/m.exec(text)?.[1];
   if (contract !== undefined) return contract;

@@ -85,8 +85,8 @@ export function meshName({ environment }: NodeContainer): string {
   return environment.get("PEER_ENDPOINT")?.split(":")[0] ?? "";
 }
 
-function selectNodes(parts: readonly ContainerDescription[]): readonly NodeContainer[] {
-  return parts
+function selectNodes(containers: readonly ContainerDescription[]): readonly NodeContainer[] {
+  return containers
     .flatMap((container) => {
       const [, digits] = /^node(\d+)$/.exec(container.labels[labels.service] ?? "") ?? [];
       return digits === undefined ? [] : [{ ...container, number: Number(digits) }];

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findBasePort } from "../../../scripts/target/ports.ts";
-import { prints, runScript, startArgs } from "../../scripts/commands/start/command.ts";
+import { runScript, startArgs, waitForOutput } from "../../scripts/commands/start/command.ts";
 import {
   failureScripts,
   launchFailureScript,
@@ -58,7 +58,7 @@ test("an interrupted script heals its fault, and exits with 1", async () => {
     exit ;;
   esac`;
   const running = launchFailureScript("kill-leader", withCurl(hidesSuccessor));
-  await prints(running, "Killing the leader");
+  await waitForOutput(running, "Killing the leader");
   const status = async () => (await runScript("status", ["--data-dir", dataDir])).output;
   await expect.poll(status, { timeout: 60_000 }).toMatch(/ down /);
   running.process.kill("SIGINT");

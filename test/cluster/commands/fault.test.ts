@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { layoutOf } from "../../../scripts/target/layout.ts";
+import { createLayout } from "../../../scripts/target/layout.ts";
 import { findBasePort } from "../../../scripts/target/ports.ts";
 import { readRecord } from "../../../scripts/target/record.ts";
-import { leaderIn, startedPlace } from "../../scripts/commands/fault/struck.ts";
+import { findLeader, startFaultCluster } from "../../scripts/commands/fault/struck.ts";
 import { increment, runScript } from "../../scripts/commands/start/command.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
@@ -13,12 +13,12 @@ const basePort = await findBasePort(3);
 const urlOf = (number: number) => `http://127.0.0.1:${basePort + number - 1}`;
 
 test("a cluster survives each fault in turn, and the command shows its effect", async () => {
-  const { place, fault, refused } = await startedPlace(basePort, "--faults");
+  const { place, fault, refused } = await startFaultCluster(basePort, "--faults");
   expect(await increment(urlOf(1))).toBe(1);
   const { output: status } = await runScript("status", ["--data-dir", place.dataDir]);
   expect(status.match(/^ {2}node(\d) +\1 +0x[0-9a-f]{40} /gm)).toHaveLength(3);
   const paused = await fault("pause", "leader");
-  const second = leaderIn(paused);
+  const second = findLeader(paused);
   expect(paused.after.filter((row) => row.startsWith("after paused - - - - -"))).toHaveLength(1);
   expect(await increment(urlOf(second))).toBe(2);
   await fault("resume");
@@ -27,7 +27,7 @@ test("a cluster survives each fault in turn, and the command shows its effect", 
   expect(await increment(urlOf(second))).toBe(3);
   const cut = await fault("partition", String(second));
   const others = cut.after.map((row, at) => (at === second - 1 ? "" : row));
-  const third = leaderIn({ ...cut, after: others });
+  const third = findLeader({ ...cut, after: others });
   expect(cut.after[second - 1]).not.toContain("serves");
   for (const { output } of [paused, cut]) {
     expect(output).toMatch(/^\[ *[\d.]+ s\] node\d: voted no confidence in node\d, with node\d/m);
@@ -40,13 +40,13 @@ test("a cluster survives each fault in turn, and the command shows its effect", 
   await fault("wipe", String(third));
   expect(await increment(urlOf(second))).toBe(5);
   expect((await fault("kill", "all")).output).toContain("no service is expected: it takes 2 of");
-  const leads = leaderIn(await fault("heal"));
+  const leads = findLeader(await fault("heal"));
   const successor = leads === 1 ? 2 : 1;
-  expect(leaderIn(await fault("handover", String(successor)))).toBe(successor);
+  expect(findLeader(await fault("handover", String(successor)))).toBe(successor);
   expect(await refused("handover", "leader")).toContain("leads already; expected a follower");
   expect((await fault("chain", "reorg", "1")).output).toContain("1 of 1 blocks taken back");
   expect(await increment(urlOf(successor))).toBe(6);
-  expect(readRecord(layoutOf(place.dataDir).record)?.processes).toHaveLength(5);
+  expect(readRecord(createLayout(place.dataDir).record)?.processes).toHaveLength(5);
 });
 
 test("fault explains how to start a cluster if none is running", async () => {

@@ -1,37 +1,37 @@
 /** `dstack-cluster join` and `dstack-cluster leave` as a person runs them. */
 import { writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
-import { layoutOf } from "../../../scripts/target/layout.ts";
-import { nodePortsOf } from "../../../scripts/target/ports.ts";
+import { createLayout } from "../../../scripts/target/layout.ts";
+import { getNodePorts } from "../../../scripts/target/ports.ts";
 import { readRecord } from "../../../scripts/target/record.ts";
 import {
-  freePlace,
+  type ClusterLocation,
   increment,
   launchScript,
   listenOn,
-  type Place,
-  prints,
   recordedProcesses,
+  reserveLocation,
   runScript,
   startArgs,
   stillRunning,
+  waitForOutput,
 } from "../../scripts/commands/start/command.ts";
 
 /** A node can leave once the others' logs have a later entry. Without writes, this is the next mark. */
 const soonMarked = { CHECKPOINT_MS: "200" };
 
-const numbers = ({ dataDir }: Place) =>
-  readRecord(layoutOf(dataDir).record)?.nodes.map(({ number }) => number);
+const numbers = ({ dataDir }: ClusterLocation) =>
+  readRecord(createLayout(dataDir).record)?.nodes.map(({ number }) => number);
 
 test("a cluster of one grows to three, and the first ones leave", async () => {
-  const place = await freePlace();
+  const place = await reserveLocation();
   const at = ["--data-dir", place.dataDir];
   const url = (number: number) => `http://127.0.0.1:${place.basePort + number - 1}`;
   await runScript("start", startArgs(place, "--nodes", "1", "--detach"), soonMarked);
   expect(await increment(url(1))).toBe(1);
 
   const second = launchScript("join", at);
-  await prints(second, "node2 ");
+  await waitForOutput(second, "node2 ");
   const tooSoon = await runScript("leave", [...at, "1"]);
   expect(tooSoon).toMatchObject({ code: 1 });
   expect(tooSoon.output).toContain("one change at a time: node2 joins now");
@@ -59,7 +59,7 @@ test("a cluster of one grows to three, and the first ones leave", async () => {
 });
 
 test("leave refuses a node that cannot leave, and lists those that can", async () => {
-  const place = await freePlace();
+  const place = await reserveLocation();
   const at = ["--data-dir", place.dataDir];
   await runScript("start", startArgs(place, "--nodes", "2", "--detach"), soonMarked);
   const refused = async (...args: readonly string[]) => {
@@ -75,17 +75,17 @@ test("leave refuses a node that cannot leave, and lists those that can", async (
 });
 
 test("a node that fails to start is abandoned, and its number is not reused", async () => {
-  const place = await freePlace();
+  const place = await reserveLocation();
   const at = ["--data-dir", place.dataDir];
   await runScript("start", startArgs(place, "--nodes", "1", "--detach"), soonMarked);
-  const peerPort = nodePortsOf(place.basePort, 2).peer;
+  const peerPort = getNodePorts(place.basePort, 2).peer;
   const closePort = await listenOn(peerPort);
   const crowded = await runScript("join", at);
   expect(crowded.output).toContain(`port is in use: ${peerPort} (node2, peers)`);
   expect(crowded.code).toBe(1);
   await closePort();
 
-  await writeFile(layoutOf(place.dataDir).nodeDir("node2"), "no directory");
+  await writeFile(createLayout(place.dataDir).nodeDir("node2"), "no directory");
   const crippled = await runScript("join", at);
   expect(crippled.output).toContain("node2 ended with exit code 2");
   expect(crippled.output).toMatch(/node2 +did not join, and was removed/);
@@ -110,7 +110,7 @@ test.for([
 });
 
 test("join explains how to start a cluster if none is running", async () => {
-  const { dataDir } = await freePlace();
+  const { dataDir } = await reserveLocation();
   const { code, output } = await runScript("join", ["--data-dir", dataDir]);
   expect(output).toContain(`\`npx dstack-cluster start --data-dir ${dataDir}\``);
   expect(code).toBe(1);

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { freePlace, increment, startArgs } from "../../scripts/commands/start/command.ts";
+import { increment, reserveLocation, startArgs } from "../../scripts/commands/start/command.ts";
 import { answerOf } from "../../support/commandLine.ts";
 
 const run = (...args: readonly string[]) => answerOf<Record<string, unknown>>(args);
 
 test("each command's JSON output has what the next command needs", async () => {
-  const place = await freePlace();
+  const place = await reserveLocation();
   const at = ["--data-dir", place.dataDir];
   const url = (number: number) => `http://127.0.0.1:${place.basePort + number - 1}`;
   const started = await run("start", ...startArgs(place, "--nodes", "1", "--detach"));

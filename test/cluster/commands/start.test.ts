@@ -3,26 +3,26 @@ import { rm, writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
 import { pollUntil } from "../../../scripts/lib/wait.ts";
-import { layoutOf } from "../../../scripts/target/layout.ts";
+import { createLayout } from "../../../scripts/target/layout.ts";
 import { get } from "../../../scripts/target/request.ts";
 import {
-  freePlace,
   increment,
   launchScript,
-  prints,
   readLog,
   recordedProcesses,
+  reserveLocation,
   runScript,
   startArgs,
   stillRunning,
+  waitForOutput,
 } from "../../scripts/commands/start/command.ts";
 import { patienceMs } from "../../support/patience.ts";
 
 test("a cluster runs until Ctrl-C, and keeps its counter at the next start", async () => {
-  const place = await freePlace();
+  const place = await reserveLocation();
   const urls = [0, 1, 2].map((position) => `http://127.0.0.1:${place.basePort + position}`);
   const first = launchScript("start", startArgs(place));
-  await prints(first, "Ctrl-C stops everything.");
+  await waitForOutput(first, "Ctrl-C stops everything.");
   for (const url of urls) expect(first.output()).toContain(url);
   expect(first.output().match(/^ {2}curl .*127\.0\.0\.1/gm)).toHaveLength(3);
   for (const [position, url] of urls.entries()) expect(await increment(url)).toBe(position + 1);
@@ -40,25 +40,25 @@ test("a cluster runs until Ctrl-C, and keeps its counter at the next start", asy
   }
 
   const second = launchScript("start", ["--data-dir", place.dataDir]);
-  await prints(second, "Ctrl-C stops everything.");
+  await waitForOutput(second, "Ctrl-C stops everything.");
   expect(second.output()).toContain("found, with its members");
   expect(second.output()).not.toContain("governance is not followed");
   expect(await increment(urls[1] ?? "")).toBe(4);
   second.process.kill("SIGTERM");
   expect(await second.exited).toBe(0);
 
-  const { basePort } = await freePlace();
+  const { basePort } = await reserveLocation();
   const args = ["--data-dir", place.dataDir, "--base-port", `${basePort}`];
   const elsewhere = launchScript("start", args);
-  await prints(elsewhere, "Ctrl-C stops everything.");
+  await waitForOutput(elsewhere, "Ctrl-C stops everything.");
   expect(await increment(`http://127.0.0.1:${basePort + 2}`)).toBe(5);
 });
 
 test("a cluster started with TLS keeps it at the next start, and a member can leave", async () => {
-  const place = await freePlace(2);
+  const place = await reserveLocation(2);
   const url = `https://127.0.0.1:${place.basePort}`;
   const first = launchScript("start", startArgs(place, "--nodes", "2", "--tls"));
-  await prints(first, "Ctrl-C stops everything.");
+  await waitForOutput(first, "Ctrl-C stops everything.");
   expect(first.output()).toContain(`curl -k -X POST ${url}/increment`);
   const governed = await get(`${url}/api/v1/events/sources/clusterparams`, patienceMs);
   expect(governed.status).toBe(200);
@@ -66,7 +66,7 @@ test("a cluster started with TLS keeps it at the next start, and a member can le
   expect(await first.exited).toBe(0);
 
   const second = launchScript("start", ["--data-dir", place.dataDir]);
-  await prints(second, "Ctrl-C stops everything.");
+  await waitForOutput(second, "Ctrl-C stops everything.");
   const left = await runScript("leave", ["2", "--data-dir", place.dataDir]);
   expect(left).toMatchObject({ code: 0, output: expect.stringContaining("left: 1 member now") });
   const { status, peer } = await get(`${url}/health`, patienceMs);
@@ -75,12 +75,12 @@ test("a cluster started with TLS keeps it at the next start, and a member can le
   expect(await second.exited).toBe(0);
 
   const plain = launchScript("start", ["--data-dir", place.dataDir, "--no-tls"]);
-  await prints(plain, "Ctrl-C stops everything.");
+  await waitForOutput(plain, "Ctrl-C stops everything.");
   expect(plain.output()).toContain(`curl -X POST ${url.replace("https", "http")}/increment`);
 });
 
 test("processes left by a killed starter are reported by the next start, and ended by stop", async () => {
-  const place = await freePlace();
+  const place = await reserveLocation();
   const own = { SUSPECT_AFTER_MS: "2000" };
   const detached = await runScript("start", startArgs(place, "--nodes", "1", "--detach"), own);
   expect(detached.output).toContain("governance is not followed: SUSPECT_AFTER_MS is set");
@@ -108,31 +108,31 @@ test("processes left by a killed starter are reported by the next start, and end
 });
 
 test("a chain that lost its state is noticed, and nothing is left running", async () => {
-  const place = await freePlace();
+  const place = await reserveLocation();
   const first = launchScript("start", startArgs(place, "--nodes", "1"), {
     ROOT_PASSWORD: "none",
   });
-  await prints(first, "Ctrl-C stops everything.");
+  await waitForOutput(first, "Ctrl-C stops everything.");
   expect(first.output()).toContain("governance is not followed: permissions are on");
   first.process.kill("SIGHUP");
   expect(await first.exited).toBe(0);
-  await rm(layoutOf(place.dataDir).chainState);
+  await rm(createLayout(place.dataDir).chainState);
 
   const second = await runScript("start", ["--data-dir", place.dataDir]);
 
   expect(second.output).toMatch(/there is no contract at 0x[0-9a-f]{40}.*--fresh starts over/);
   expect(second.code).toBe(1);
   expect(recordedProcesses(place)).toEqual([]);
-  await writeFile(layoutOf(place.dataDir).record, "{");
+  await writeFile(createLayout(place.dataDir).record, "{");
   const fresh = launchScript("start", startArgs(place, "--nodes", "1", "--fresh"));
-  await prints(fresh, "Ctrl-C stops everything.");
+  await waitForOutput(fresh, "Ctrl-C stops everything.");
   expect(await increment(`http://127.0.0.1:${place.basePort}`)).toBe(1);
 });
 
 test("a start that is interrupted leaves nothing running", async () => {
-  const place = await freePlace();
+  const place = await reserveLocation();
   const start = launchScript("start", startArgs(place));
-  await prints(start, "simulator");
+  await waitForOutput(start, "simulator");
   const processes = recordedProcesses(place);
   expect(stillRunning(processes)).toContain("chain");
 
@@ -144,7 +144,7 @@ test("a start that is interrupted leaves nothing running", async () => {
 });
 
 test("a start whose shell is killed stops by itself", async () => {
-  const place = await freePlace(1);
+  const place = await reserveLocation(1);
   const script = [
     process.execPath,
     "scripts/main.ts",

@@ -2,20 +2,20 @@ import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { layoutOf } from "../../../scripts/target/layout.ts";
-import { chainPortOf, nodePortsOf } from "../../../scripts/target/ports.ts";
+import { createLayout } from "../../../scripts/target/layout.ts";
+import { getChainPort, getNodePorts } from "../../../scripts/target/ports.ts";
 import { type ClusterRecord, readRecord } from "../../../scripts/target/record.ts";
 import {
-  freePlace,
+  type ClusterLocation,
   listenOn,
-  type Place,
+  reserveLocation,
   runScript,
   startArgs,
 } from "../../scripts/commands/start/command.ts";
 
 /** A place with the record of a stopped cluster of three: a fourth node had joined, and the second had left. */
-async function usedPlace(change: Partial<ClusterRecord> = {}): Promise<Place> {
-  const place = await freePlace();
+async function usedPlace(change: Partial<ClusterRecord> = {}): Promise<ClusterLocation> {
+  const place = await reserveLocation();
   const record: ClusterRecord = {
     format: 2,
     nodes: [1, 3, 4].map((number) => ({ number, wallet: null, leaving: false })),
@@ -30,14 +30,14 @@ async function usedPlace(change: Partial<ClusterRecord> = {}): Promise<Place> {
     ...change,
   };
   await mkdir(place.dataDir);
-  await writeFile(layoutOf(place.dataDir).record, JSON.stringify(record));
+  await writeFile(createLayout(place.dataDir).record, JSON.stringify(record));
   return place;
 }
 
 test("every port in use is reported before anything starts", async () => {
-  const place = await freePlace();
-  const chain = chainPortOf(place.basePort);
-  const { peer } = nodePortsOf(place.basePort, 2);
+  const place = await reserveLocation();
+  const chain = getChainPort(place.basePort);
+  const { peer } = getNodePorts(place.basePort, 2);
   await listenOn(chain);
   await listenOn(peer);
 
@@ -50,7 +50,7 @@ test("every port in use is reported before anything starts", async () => {
 });
 
 test("a missing anvil is reported before anything starts", async () => {
-  const place = await freePlace();
+  const place = await reserveLocation();
   const { code, output } = await runScript("start", startArgs(place), { ANVIL: "/no/anvil" });
   expect(output).toContain("/no/anvil (from ANVIL) is not a program");
   expect(code).toBe(1);
@@ -81,7 +81,7 @@ test("the pid of a process that is long gone does not stop a start", async () =>
 
 test("a damaged record is reported with a remedy", async () => {
   const place = await usedPlace();
-  await writeFile(layoutOf(place.dataDir).record, '{"format":1');
+  await writeFile(createLayout(place.dataDir).record, '{"format":1');
   const { code, output } = await runScript("start", startArgs(place));
   expect(output).toMatch(/cluster\.json is damaged \(.*\); --fresh starts over/);
   expect(code).toBe(1);
@@ -89,7 +89,7 @@ test("a damaged record is reported with a remedy", async () => {
 
 test("a record in another format version is reported with a remedy", async () => {
   const place = await usedPlace();
-  await writeFile(layoutOf(place.dataDir).record, '{"format":1,"nodeCount":3}');
+  await writeFile(createLayout(place.dataDir).record, '{"format":1,"nodeCount":3}');
   const { code, output } = await runScript("start", startArgs(place));
   expect(output).toMatch(/cluster\.json is of format 1, .*; expected 2; --fresh starts over/);
   expect(code).toBe(1);
@@ -105,7 +105,7 @@ test("--fresh refuses to empty a directory that has foreign files", async () => 
   expect(output).toContain("letter.txt in it is not a cluster's");
   expect(code).toBe(1);
   expect(existsSync(letter)).toBe(true);
-  expect(readRecord(layoutOf(place.dataDir).record)?.lastNumber).toBe(4);
+  expect(readRecord(createLayout(place.dataDir).record)?.lastNumber).toBe(4);
 });
 
 test.for([

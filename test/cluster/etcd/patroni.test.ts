@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { findBasePort } from "../../../scripts/target/ports.ts";
-import { startedPlace } from "../../scripts/commands/fault/struck.ts";
+import { startFaultCluster } from "../../scripts/commands/fault/struck.ts";
 import { createDatabases, type Databases, findPrograms, type Programs } from "./databases.ts";
 
 const programs = findPrograms();
@@ -17,7 +17,7 @@ const databasePorts = 450;
 test("a database fails over, has one primary, and loses nothing", async ({ skip }) => {
   if (typeof programs === "string") return skip(programs);
   const basePort = await findBasePort(3);
-  const { fault } = await startedPlace(basePort, "--faults");
+  const { fault } = await startFaultCluster(basePort, "--faults");
   await enablePermissions(`http://127.0.0.1:${basePort}`);
   const databases = await startDatabases(programs, basePort);
   const { all, query } = databases;

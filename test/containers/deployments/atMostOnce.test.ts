@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClusterUnderTest } from "../../../scripts/lab/clusterUnderTest.ts";
 import { startProcesses } from "../../../scripts/lab/processes/start.ts";
-import { layoutOf } from "../../../scripts/target/layout.ts";
+import { createLayout } from "../../../scripts/target/layout.ts";
 import { buildReservationMs, findBasePort } from "../../../scripts/target/ports.ts";
 import { docker } from "../project.ts";
 import { containersOf, engineSocket, unique } from "./members.ts";
@@ -154,7 +154,7 @@ test("removal leaves no container and no guard", async () => {
   const { nodes } = subject;
   await fetch(`${nodes[0]?.url}/api/v1/deployments/${name}`, { method: "DELETE" });
   await expect.poll(() => containersOf(name), patient).toEqual([]);
-  const { nodeDir } = layoutOf(join(dataDir, "cluster"));
+  const { nodeDir } = createLayout(join(dataDir, "cluster"));
   for (const node of nodes) {
     const door = join(nodeDir(node.name), "services/deployments/guard.sock");
     await expect.poll(() => answers(door), patient).toBe(false);

@@ -3,13 +3,13 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { freePlace, startArgs } from "../../scripts/commands/start/command.ts";
+import { reserveLocation, startArgs } from "../../scripts/commands/start/command.ts";
 
 test("the guide's steps produce three responding replicas, and evidence of them", async () => {
   const guide = readFileSync("docs/deployments.md", "utf8");
   const [, text = ""] = /```sh\n(.*?)```/s.exec(guide) ?? [];
   const [start = "", ...rest] = text.split(/(?<!\\)\n/).filter(Boolean);
-  const place = await freePlace(3);
+  const place = await reserveLocation(3);
   const env = { ...process.env, DSTACK_CLUSTER_DATA_DIR: place.dataDir };
   const run = async (command: string) =>
     (await promisify(execFile)("bash", ["-ec", command], { env })).stdout;

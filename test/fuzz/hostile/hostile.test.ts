@@ -13,7 +13,7 @@ import { httpLimits } from "../../../node/src/http/server.ts";
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
-import { findBasePort, nodePortsOf } from "../../../scripts/target/ports.ts";
+import { findBasePort, getNodePorts } from "../../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, startLoad } from "../../support/clients.ts";
 import { type Behaviour, filesMax, hold } from "./clients.ts";
 import { type Watched, watchNode } from "./node.ts";
@@ -32,7 +32,7 @@ beforeAll(async () => {
   cluster = await startCluster({ dataDir, nodeCount: 1, basePort });
   const only = cluster.nodes[0] ?? expect.fail();
   url = only.url;
-  ports = nodePortsOf(basePort, 1);
+  ports = getNodePorts(basePort, 1);
   node = watchNode(url, only.pid() ?? expect.fail());
 });
 afterAll(async () => {

@@ -16,9 +16,9 @@ import { listenLocally } from "../../support/servers.ts";
 const frontend = "http://localhost:3000";
 
 async function serve({ isFirstCutOff = false, members = null as readonly string[] | null } = {}) {
-  const [written, passedOn]: [unknown[], unknown[]] = [[], []];
+  const [written, forwarded]: [unknown[], unknown[]] = [[], []];
   const member = createHttpServer(({ url, headers }, response) => {
-    passedOn.push([url, headers.authorization]);
+    forwarded.push([url, headers.authorization]);
     response.setHeader("content-type", "application/json").end('[{"image":"a"},{"image":"b"}]');
   });
   new WebSocketServer({ server: member }).on("connection", (client) => client.send('{"atMs":1}'));
@@ -27,8 +27,8 @@ async function serve({ isFirstCutOff = false, members = null as readonly string[
   for (const server of [member, cutOff]) {
     server.on("request", ({ headers }) => keys.push(headers["idempotency-key"]));
   }
-  const ending = new AbortController();
-  onTestFinished(() => ending.abort());
+  const shutdown = new AbortController();
+  onTestFinished(() => shutdown.abort());
   const servers = isFirstCutOff ? [cutOff, member] : [member];
   const adapter = createServer({
     members:
@@ -40,12 +40,12 @@ async function serve({ isFirstCutOff = false, members = null as readonly string[
     origin: [frontend],
     address: "0xab",
     image: "a",
-    writes: { "POST /api/v1/jobs": async (given) => ({ count: written.push(given) }) },
+    writes: { "POST /api/v1/jobs": async (input) => ({ count: written.push(input) }) },
     onPoll: async () => void written.push("poll"),
-    ending: ending.signal,
+    ending: shutdown.signal,
   });
   const port = await listenLocally(adapter);
-  async function ask(route: string, headers = {}, body = "") {
+  async function sendRequest(route: string, headers = {}, body = "") {
     const [method, path] = route.split(" ");
     const sent = request({ host: "127.0.0.1", port, method, path, headers }).end(body);
     const [response] = await once(sent, "response");
@@ -54,7 +54,7 @@ async function serve({ isFirstCutOff = false, members = null as readonly string[
   }
   const open = (headers = {}) =>
     new WebSocket(`ws://127.0.0.1:${port}/api/v1/jobs/live`, { headers });
-  return { ask, open, port, written, passedOn, keys };
+  return { ask: sendRequest, open, port, written, passedOn: forwarded, keys };
 }
 
 test.each([
@@ -65,19 +65,19 @@ test.each([
   { host: "rebound.example:8000" },
   { host: "localhost.rebound.example", origin: frontend },
 ])("a request with %j can use neither the key nor the token", async (headers) => {
-  const { ask, open, written, passedOn } = await serve();
+  const { ask: sendRequest, open, written, passedOn: forwarded } = await serve();
   for (const route of ["POST /api/v1/jobs", "GET /api/v1/jobs/available?worker=0xab"]) {
-    expect(await ask(route, headers)).toMatchObject({ status: 403 });
+    expect(await sendRequest(route, headers)).toMatchObject({ status: 403 });
   }
   expect(String(await once(open(headers), "error"))).toContain("403");
-  expect([written, passedOn]).toEqual([[], []]);
+  expect([written, forwarded]).toEqual([[], []]);
 });
 
 test("a write keeps its idempotency key on failover, and the next write gets a new one", async () => {
-  const { ask, keys } = await serve({ isFirstCutOff: true });
-  await ask("POST /api/betanet/deploy");
-  await ask("POST /api/betanet/deploy");
-  await ask("POST /api/betanet/deploy", { "idempotency-key": "own" });
+  const { ask: sendRequest, keys } = await serve({ isFirstCutOff: true });
+  await sendRequest("POST /api/betanet/deploy");
+  await sendRequest("POST /api/betanet/deploy");
+  await sendRequest("POST /api/betanet/deploy", { "idempotency-key": "own" });
   const [first, , second] = keys;
   // The member that failed is not asked first again.
   expect(keys).toEqual([first, first, second, "own"]);
@@ -108,12 +108,18 @@ test("streams end when their member becomes unhealthy, and new ones go to anothe
 });
 
 test("local programs and the allowed frontend can write, and large rewards stay exact", async () => {
-  const { ask, written } = await serve();
+  const { ask: sendRequest, written } = await serve();
   const page = { origin: frontend, "sec-fetch-site": "same-site" };
   const admitted = { headers: { "access-control-allow-origin": frontend } };
-  expect(await ask("OPTIONS /api/v1/jobs", page)).toMatchObject({ status: 204, ...admitted });
-  expect(await ask("POST /api/v1/jobs/", page, "{}")).toMatchObject({ status: 200, ...admitted });
-  await ask("POST /api/v1/jobs", {}, '{"reward": 1000000000000000001, "cpu": 0.5}');
+  expect(await sendRequest("OPTIONS /api/v1/jobs", page)).toMatchObject({
+    status: 204,
+    ...admitted,
+  });
+  expect(await sendRequest("POST /api/v1/jobs/", page, "{}")).toMatchObject({
+    status: 200,
+    ...admitted,
+  });
+  await sendRequest("POST /api/v1/jobs", {}, '{"reward": 1000000000000000001, "cpu": 0.5}');
   expect(written).toEqual([{}, { reward: "1000000000000000001", cpu: 0.5 }]);
 });
 
@@ -123,19 +129,19 @@ test.each([
   ["POST /api/v1/jobs", "{", 400],
   ["POST /api/v1/jobs", " ".repeat(65_537), 413],
 ])("%s is refused for another call or a bad body (%#)", async (route, body, status) => {
-  const { ask, written, passedOn } = await serve();
-  expect(await ask(route, {}, body)).toMatchObject({
+  const { ask: sendRequest, written, passedOn: forwarded } = await serve();
+  expect(await sendRequest(route, {}, body)).toMatchObject({
     status,
     text: expect.stringContaining("detail"),
   });
-  expect([written, passedOn]).toEqual([[], []]);
+  expect([written, forwarded]).toEqual([[], []]);
 });
 
 test("a worker that polls is present, and sees the jobs of its program", async () => {
-  const { ask, written, passedOn } = await serve();
+  const { ask: sendRequest, written, passedOn: forwarded } = await serve();
   const path = "/api/v1/jobs/available?worker_address=0xAB";
-  expect((await ask(`GET ${path}`)).text).toBe('[{"image":"a"}]');
-  expect([written, passedOn]).toEqual([["poll"], [[path, "secret"]]]);
+  expect((await sendRequest(`GET ${path}`)).text).toBe('[{"image":"a"}]');
+  expect([written, forwarded]).toEqual([["poll"], [[path, "secret"]]]);
 });
 
 test("a WebSocket's messages get names in snake_case", async () => {
@@ -184,16 +190,20 @@ test("rewards, gas and transactions with an unknown outcome use up the budget, a
 });
 
 test("a read fails over from a partitioned member", async () => {
-  const { ask } = await serve({ isFirstCutOff: true });
-  expect(await ask("GET /api/v1/jobs")).toMatchObject({ status: 200 });
+  const { ask: sendRequest } = await serve({ isFirstCutOff: true });
+  expect(await sendRequest("GET /api/v1/jobs")).toMatchObject({ status: 200 });
 });
 
-const rich = { address: "0xab", balance: async () => 1_000n, send: async () => ({ logs: [] }) };
+const fundedAccount = {
+  address: "0xab",
+  balance: async () => 1_000n,
+  send: async () => ({ logs: [] }),
+};
 const outgoing = { to: "0xcd", data: "0x", value: 1n } as const;
 
 test("a post is retried only if nothing was sent; otherwise the error reports its outcome", async () => {
-  const said: string[] = [];
-  const { once } = createPayments(rich, (sentence) => said.push(sentence));
+  const reports: string[] = [];
+  const { once } = createPayments(fundedAccount, (sentence) => reports.push(sentence));
   const post = (name: string, failsAt?: "start" | "end") =>
     once([name], async (account) => {
       if (failsAt === "start") throw new Error("no chain");
@@ -212,12 +222,15 @@ test("a post is retried only if nothing was sent; otherwise the error reports it
   expect(await post("a")).toBe("a is not paid again: it is the job c1");
   expect(await post("b", "end")).toBe("not mined yet");
   expect(await post("b")).toBe("b is not paid again: not mined yet");
-  expect(said).toEqual(["a post may have been paid: not mined yet"]);
+  expect(reports).toEqual(["a post may have been paid: not mined yet"]);
 });
 
 test("a stop waits for a funded post, and funds no other", async () => {
   const stopping = new AbortController();
-  const { once, finish } = createPayments(withBudget(rich, 100n, stopping.signal), () => undefined);
+  const { once, finish } = createPayments(
+    withBudget(fundedAccount, 100n, stopping.signal),
+    () => undefined,
+  );
   const described: string[] = [];
   const post = (id: string) =>
     once([], async (account) => {
@@ -234,36 +247,36 @@ test("a stop waits for a funded post, and funds no other", async () => {
 });
 
 test("a start names the jobs that are funded and have no description", async () => {
-  const said: string[] = [];
+  const reports: string[] = [];
   const jobs = [
     { id: "c1", kind: "docker" },
     { id: "c2", kind: null },
     { id: "c3", kind: null, isPostponed: true },
   ];
   await reportHalfPostedJobs({ address: "0xab", ask: async () => jobs as never }, (one) =>
-    said.push(one),
+    reports.push(one),
   );
-  expect(said).toEqual([expect.stringContaining("job cancel c2")]);
+  expect(reports).toEqual([expect.stringContaining("job cancel c2")]);
 });
 
 test("a claim is renewed once in 10 s, also after an outage, until the cluster refuses", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  let beats = 0;
-  async function speak(route: string): Promise<never> {
-    if (route.includes("/jobs/")) beats += 1;
-    if (beats === 2) throw new Error("no member answers");
-    return beats === 4 ? refuse(409, "job.state", "it is over") : ({ wanted: "run" } as never);
+  let heartbeats = 0;
+  async function signedCall(route: string): Promise<never> {
+    if (route.includes("/jobs/")) heartbeats += 1;
+    if (heartbeats === 2) throw new Error("no member answers");
+    return heartbeats === 4 ? refuse(409, "job.state", "it is over") : ({ wanted: "run" } as never);
   }
   const { renew } = createLeaseRenewer(
-    { signedCall: speak },
+    { signedCall },
     () => undefined,
     new AbortController().signal,
   );
   renew("c1", 7);
   renew("c1", 7);
   await vi.advanceTimersByTimeAsync(30_000);
-  expect(beats).toBe(3);
+  expect(heartbeats).toBe(3);
   await vi.advanceTimersByTimeAsync(60_000);
-  expect([beats, vi.getTimerCount()]).toEqual([4, 0]);
+  expect([heartbeats, vi.getTimerCount()]).toEqual([4, 0]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { main } from "../../../scripts/commands/admission.ts";
-import { layoutOf } from "../../../scripts/target/layout.ts";
+import { createLayout } from "../../../scripts/target/layout.ts";
 import { writeRecord } from "../../../scripts/target/record.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { serveHttp } from "../../support/servers.ts";
@@ -12,7 +12,7 @@ test("the error for a missing guest agent suggests --agent, and the local cluste
   const admission = () => main([url, "--dir", dataDir, "--data-dir", dataDir]);
 
   await expect(admission()).rejects.toThrow(/; expected a CVM, or --agent$/);
-  await writeRecord(layoutOf(dataDir).record, {
+  await writeRecord(createLayout(dataDir).record, {
     format: 2,
     basePort: 8081,
     tls: true,

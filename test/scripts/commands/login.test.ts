@@ -1,6 +1,6 @@
 /** The login command signs only for the intended node, and shows the signature to no other. */
 import { createServer } from "node:http";
-import { createServer as createSecure } from "node:https";
+import { createServer as createHttpsServer } from "node:https";
 import { expect, test } from "vitest";
 import { formatLoginMessage } from "../../../node/src/http/auth/login.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
@@ -10,13 +10,16 @@ import { listenLocally, portOf } from "../../support/servers.ts";
 
 const address = `0x${"17".repeat(20)}`;
 const contract = `0x${"33".repeat(20)}`;
-const words = { address, nonce: "ab".repeat(32), issuedAt: new Date(0).toISOString() };
+const loginFields = { address, nonce: "ab".repeat(32), issuedAt: new Date(0).toISOString() };
 
 /** A node that relays the login message of `endpoint`. It has no chain, so signing fails. */
 async function relay(endpoint: (own: string) => string) {
   const server = createServer((_, response) => {
     const own = `http://127.0.0.1:${portOf(server)}`;
-    const message = formatLoginMessage({ endpoint: endpoint(own), chainId: 1, contract }, words);
+    const message = formatLoginMessage(
+      { endpoint: endpoint(own), chainId: 1, contract },
+      loginFields,
+    );
     response.end(JSON.stringify({ message }));
   });
   const url = `http://127.0.0.1:${await listenLocally(server)}`;
@@ -39,10 +42,10 @@ test("login does not sign a message from a cluster other than --contract", async
 
 test("nothing is sent to a node before it has shown the pinned key", async () => {
   const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity("127.0.0.1");
-  const heard: string[] = [];
+  const requestedPaths: string[] = [];
   const key = privateKey.export({ type: "pkcs8", format: "pem" });
-  const server = createSecure({ cert, key }, (request, response) => {
-    heard.push(request.url ?? "");
+  const server = createHttpsServer({ cert, key }, (request, response) => {
+    requestedPaths.push(request.url ?? "");
     response.end("{}");
   });
   const url = new URL(`https://127.0.0.1:${await listenLocally(server)}/login`);
@@ -52,9 +55,9 @@ test("nothing is sent to a node before it has shown the pinned key", async () =>
     `its TLS key is ${pin}, expected ${other}`,
   );
   await expect(postPinned(url, {}, { pin: null })).rejects.toThrow("expected --pin");
-  expect(heard).toEqual([]);
+  expect(requestedPaths).toEqual([]);
   await expect(postPinned(url, {}, { pin })).resolves.toEqual({});
-  expect(heard).toEqual(["/login"]);
+  expect(requestedPaths).toEqual(["/login"]);
 });
 
 test("--unlocked without --rpc uses the local cluster's chain", async () => {

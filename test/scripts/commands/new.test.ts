@@ -1,4 +1,4 @@
-/** What `new` refuses. `test/cluster/package.test.ts` runs what it makes. */
+/** The inputs that `new` refuses. `test/cluster/package.test.ts` runs the project that it generates. */
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -12,8 +12,8 @@ test.each([
   ["2nd", "expected a lower-case letter"],
   ["jobs", "would replace the built-in service jobs"],
 ])("the name %s is refused, and nothing is created", async (name, reason) => {
-  const ended = await runCommand(["new", join(folder, name)]);
-  expect(ended).toMatchObject({ code: 2, complaint: expect.stringContaining(reason) });
+  const result = await runCommand(["new", join(folder, name)]);
+  expect(result).toMatchObject({ code: 2, complaint: expect.stringContaining(reason) });
   expect(readdirSync(folder)).not.toContain(name);
 });
 

@@ -5,8 +5,8 @@ import { readWorkloads, workloadsContract } from "../../../node/src/chain/contra
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { main } from "../../../scripts/commands/workload.ts";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
-import { layoutOf } from "../../../scripts/target/layout.ts";
-import { chainPortOf } from "../../../scripts/target/ports.ts";
+import { createLayout } from "../../../scripts/target/layout.ts";
+import { getChainPort } from "../../../scripts/target/ports.ts";
 import { writeRecord } from "../../../scripts/target/record.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 import { temporaryFolder } from "../../support/folders.ts";
@@ -31,12 +31,12 @@ beforeAll(async () => {
 });
 afterAll(() => anvil?.stop());
 
-const run = (workload: string, how: readonly string[], account = accounts[0] ?? "") =>
+const run = (workload: string, args: readonly string[], account = accounts[0] ?? "") =>
   main([
-    ...[workload, ...how, "--contract", contract, "--rpc", anvil.url],
+    ...[workload, ...args, "--contract", contract, "--rpc", anvil.url],
     ...["--unlocked", account, "--yes"],
   ]);
-const known = () =>
+const readAllowedWorkloads = () =>
   readWorkloads(
     createViewCalls(createRpcEndpoint(anvil.url, 0, patienceMs), workloadsContract),
     contract,
@@ -44,25 +44,25 @@ const known = () =>
   );
 
 test("the owner grants and revokes roles in the contract that nodes read", async () => {
-  expect(await known()).toEqual([]);
+  expect(await readAllowedWorkloads()).toEqual([]);
   expect(await run(user, ["--role", "shop"])).toMatchObject({ exitCode: 0 });
   expect(await run(other, ["--role", "shop"])).toMatchObject({ exitCode: 0 });
   expect(await run(user.toUpperCase(), ["--role", "audit"])).toMatchObject({ exitCode: 0 });
   // The command first checks what is missing.
   expect(await run(user, ["--role", "audit"])).toMatchObject({ document: { missing: [] } });
-  expect(await known()).toEqual([
+  expect(await readAllowedWorkloads()).toEqual([
     { user, role: "shop" },
     { user: other, role: "shop" },
     { user, role: "audit" },
   ]);
   expect(await run(user, ["--remove"])).toMatchObject({ exitCode: 0 });
-  expect(await known()).toEqual([{ user: other, role: "shop" }]);
+  expect(await readAllowedWorkloads()).toEqual([{ user: other, role: "shop" }]);
 });
 
 test("an account other than the owner cannot grant roles", async () => {
   const refused = await run(user, ["--role", "root"], accounts[1]);
   expect(refused).toMatchObject({ exitCode: 1 });
-  expect((await known()).filter((each) => each.user === user)).toEqual([]);
+  expect((await readAllowedWorkloads()).filter((each) => each.user === user)).toEqual([]);
 });
 
 test("the default contract is the local cluster's, whose chain signs for the owner", async () => {
@@ -70,9 +70,9 @@ test("the default contract is the local cluster's, whose chain signs for the own
   const local = () => main([user, "--role", "local", "--data-dir", dataDir, "--yes"]);
   await expect(local()).rejects.toThrow(/^expected --contract and --rpc, or a local cluster: /);
   const self = identifyProcess(process.pid) ?? expect.unreachable();
-  await writeRecord(layoutOf(dataDir).record, {
+  await writeRecord(createLayout(dataDir).record, {
     format: 2,
-    basePort: anvil.port - chainPortOf(0),
+    basePort: anvil.port - getChainPort(0),
     tls: false,
     blockTimeSeconds: null,
     socketDir: "/sockets",
@@ -83,7 +83,7 @@ test("the default contract is the local cluster's, whose chain signs for the own
     processes: [],
   });
   expect(await local()).toMatchObject({ exitCode: 0 });
-  expect(await known()).toContainEqual({ user, role: "local" });
+  expect(await readAllowedWorkloads()).toContainEqual({ user, role: "local" });
   const rpcAlone = main([user, "--remove", "--rpc", anvil.url]);
   await expect(rpcAlone).rejects.toThrow("--rpc: expected --contract as well");
 });
@@ -91,6 +91,6 @@ test("the default contract is the local cluster's, whose chain signs for the own
 test.each([
   [[], "expected --role or --remove"],
   [["--role", "shop", "--remove"], "expected --role or --remove"],
-])("%j is refused before the chain is read", async (how, reason) => {
-  await expect(run(user, how)).rejects.toThrow(reason);
+])("%j is refused before the chain is read", async (args, reason) => {
+  await expect(run(user, args)).rejects.toThrow(reason);
 });

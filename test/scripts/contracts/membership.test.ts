@@ -24,18 +24,18 @@ const lent: Token = { holder, wallet, revoked: false };
 const spare: Token = { holder, wallet: holder, revoked: false };
 
 /** A contract with these tokens. All others are lent. */
-function contractWith(others: Readonly<Record<number, Token>>) {
+function createFakeContract(others: Readonly<Record<number, Token>>) {
   const seen = { calls: 0, atOnce: 0, atOnceMax: 0 };
-  const tokenOf = (id: bigint) => others[Number(id)] ?? lent;
-  const answers: Readonly<Record<string, (id: bigint) => readonly [string, unknown]>> = {
+  const getToken = (id: bigint) => others[Number(id)] ?? lent;
+  const responses: Readonly<Record<string, (id: bigint) => readonly [string, unknown]>> = {
     totalMinted: () => ["uint256", BigInt(tokenCount)],
     tokenFor: () => {
-      const serving = Object.entries(others).filter(([, its]) => !its.revoked);
-      return ["uint256", BigInt(serving.find(([, its]) => its.wallet === holder)?.[0] ?? 0)];
+      const serving = Object.entries(others).filter(([, token]) => !token.revoked);
+      return ["uint256", BigInt(serving.find(([, token]) => token.wallet === holder)?.[0] ?? 0)];
     },
-    ownerOf: (id) => ["address", tokenOf(id).holder],
-    nodeWalletOf: (id) => ["address", tokenOf(id).wallet],
-    isRevoked: (id) => ["bool", tokenOf(id).revoked],
+    ownerOf: (id) => ["address", getToken(id).holder],
+    nodeWalletOf: (id) => ["address", getToken(id).wallet],
+    isRevoked: (id) => ["bool", getToken(id).revoked],
   };
   const call: Endpoint["call"] = async (method, params) => {
     if (method === "eth_blockNumber") return "0x1";
@@ -48,32 +48,35 @@ function contractWith(others: Readonly<Record<number, Token>>) {
     seen.atOnceMax = Math.max(seen.atOnceMax, seen.atOnce);
     await new Promise(setImmediate);
     seen.atOnce -= 1;
-    const [type, value] = answers[name]?.(BigInt(`0x${data.slice(10) || "0"}`)) ?? ["bool", false];
+    const [type, value] = responses[name]?.(BigInt(`0x${data.slice(10) || "0"}`)) ?? [
+      "bool",
+      false,
+    ];
     return AbiParameters.encode([{ type }], [value]);
   };
   return { seen, reader: membershipReader({ name: "made up", call }, `0x${"c0".repeat(20)}`) };
 }
 
 test("one call shows that none of thousands of tokens is spare", async () => {
-  const { reader, seen } = contractWith({});
+  const { reader, seen } = createFakeContract({});
   expect(await reader.spareTokens(holder, 1)).toEqual([]);
   expect(seen.calls).toBe(1);
 });
 
 test("the search for spare tokens stops at the needed count, and returns the newest in ascending order", async () => {
-  const { reader, seen } = contractWith({ 7: spare, 4990: spare, 4995: spare });
+  const { reader, seen } = createFakeContract({ 7: spare, 4990: spare, 4995: spare });
   expect(await reader.spareTokens(holder, 2)).toEqual([4_990n, 4_995n]);
   expect(seen.calls).toBeLessThan(50);
 });
 
 test("the oldest of thousands of tokens is found with a bounded number of concurrent calls", async () => {
-  const { reader, seen } = contractWith({ 1: spare });
+  const { reader, seen } = createFakeContract({ 1: spare });
   expect(await reader.spareTokens(holder, 2)).toEqual([1n]);
   expect(seen.atOnceMax).toBeLessThanOrEqual(96);
 });
 
 test("revoked and borrowed tokens are not spare", async () => {
-  const { reader } = contractWith({
+  const { reader } = createFakeContract({
     10: { ...spare, revoked: true },
     11: { ...spare, holder: stranger },
     12: spare,

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { projectRoot } from "../../../scripts/lib/projectRoot.ts";
-import type { Running } from "../commands/start/command.ts";
+import type { RunningScript } from "../commands/start/command.ts";
 
 export const failureScripts = [
   "kill-leader",
@@ -16,7 +16,7 @@ type FailureScript = (typeof failureScripts)[number];
 type Environment = Readonly<Record<string, string>>;
 
 /** @param env names the cluster. Without that, a script would break the one that the developer is running. */
-export function launchFailureScript(name: FailureScript, env: Environment): Running {
+export function launchFailureScript(name: FailureScript, env: Environment): RunningScript {
   const child = spawn(join(projectRoot, "scripts", "failures", `${name}.sh`), {
     env: { ...process.env, DSTACK_CLUSTER_DATA_DIR: "", COMPOSE_PROJECT_NAME: "", ...env },
     stdio: ["ignore", "pipe", "pipe"],

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { observeNode } from "../../../scripts/lab/observation.ts";
 import { serveHttp } from "../../support/servers.ts";
-import { leading } from "../commands/fault/observations.ts";
+import { leaderStatus } from "../commands/fault/observations.ts";
 
 const running = { number: 1, process: "runs", marks: [] } as const;
 
 test("a leader that leaves its first requests unanswered is still seen to lead and serve", async () => {
   const asked = new Set<string | undefined>();
   const url = await serveHttp((request, response) => {
-    if (asked.has(request.url)) response.end(JSON.stringify(leading(1, 2)));
+    if (asked.has(request.url)) response.end(JSON.stringify(leaderStatus(1, 2)));
     asked.add(request.url);
   });
   expect(await observeNode({ ...running, url })).toMatchObject({

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { reasonOf } from "../../../scripts/lib/failure.ts";
+import { describeError } from "../../../scripts/lib/failure.ts";
 
 const failureOf = (act: () => unknown): unknown => {
   try {
@@ -13,15 +13,15 @@ const failureOf = (act: () => unknown): unknown => {
 
 test("system error codes are translated into readable messages", () => {
   const file = import.meta.filename;
-  expect(reasonOf(failureOf(() => readFileSync(join(file, "x"))))).toBe(
+  expect(describeError(failureOf(() => readFileSync(join(file, "x"))))).toBe(
     `${join(file, "x")}: a part of that path is a file; expected a folder`,
   );
   const absent = join(import.meta.dirname, "absent");
-  expect(reasonOf(failureOf(() => readFileSync(absent)))).toBe(
+  expect(describeError(failureOf(() => readFileSync(absent)))).toBe(
     `${absent}: there is no such file or folder`,
   );
   const foreign = Object.assign(new Error("kill EPERM"), { code: "EPERM", syscall: "kill" });
-  expect(reasonOf(foreign)).toMatch(/^a process is not this user's: /);
-  expect(reasonOf(new Error("as it is"))).toBe("as it is");
-  expect(reasonOf("a text")).toBe("a text");
+  expect(describeError(foreign)).toMatch(/^a process is not this user's: /);
+  expect(describeError(new Error("as it is"))).toBe("as it is");
+  expect(describeError("a text")).toBe("a text");
 });

@@ -12,8 +12,8 @@ import { type Control, openControl } from "../../../scripts/local/control/server
 import type { Changes } from "../../../scripts/local/members/changes.ts";
 import {
   controlSocket,
+  createLayout,
   type Layout,
-  layoutOf,
   makeSocketDir,
 } from "../../../scripts/target/layout.ts";
 import { type ClusterRecord, writeRecord } from "../../../scripts/target/record.ts";
@@ -33,7 +33,7 @@ const noFaults: Faults = {
 
 /** A data directory whose cluster runs in this process, or does not run. */
 async function place(isRunning: boolean): Promise<Layout> {
-  const layout = layoutOf(temporaryFolder());
+  const layout = createLayout(temporaryFolder());
   await mkdir(layout.dataDir, { recursive: true });
   const self = identifyProcess(process.pid);
   const record: ClusterRecord = {
@@ -189,7 +189,7 @@ test("the error says so if the starter exits before it responds", async () => {
 });
 
 test("the error names the start command if no cluster runs", async () => {
-  const nowhere = layoutOf(temporaryFolder());
+  const nowhere = createLayout(temporaryFolder());
   const start = `\`npx dstack-cluster start --data-dir ${nowhere.dataDir}\``;
   const asked = requestChange(nowhere, joinRequest, () => undefined);
   await expect(asked).rejects.toThrow(`there is no cluster in ${nowhere.dataDir}; ${start}`);

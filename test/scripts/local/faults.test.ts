@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Faults } from "../../../scripts/local/clusterType.ts";
 import { clonedMark, createFaults } from "../../../scripts/local/control/faults.ts";
 import type { FaultInjection } from "../../../scripts/local/control/injectors.ts";
-import { urlOf } from "../commands/fault/observations.ts";
+import { nodeUrl } from "../commands/fault/observations.ts";
 
 type Struck = Parameters<typeof createFaults>[0];
 type Place = {
@@ -26,7 +26,7 @@ function place(levers: FaultInjection | null = null): Place {
   const cluster: Struck = {
     nodes: pids.map((pid, position) => ({
       name: `node${position + 1}`,
-      url: urlOf(position + 1),
+      url: nodeUrl(position + 1),
       logFile: "",
       dataDir: "",
       pid: () => pid,

@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { prepare } from "../../../scripts/local/context.ts";
 import { blockDelayMs, describeStarting, waitUntilServing } from "../../../scripts/local/nodes.ts";
-import { findBasePort, host, nodePortsOf } from "../../../scripts/target/ports.ts";
+import { findBasePort, getNodePorts, host } from "../../../scripts/target/ports.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 const waitMs = 1;
@@ -69,7 +69,7 @@ async function clusterOf(reasons: readonly (() => string | null)[]) {
       answer.end(JSON.stringify({ detail }));
     });
     await new Promise<void>((resolve) => {
-      server.listen(nodePortsOf(basePort, position + 1).http, host, resolve);
+      server.listen(getNodePorts(basePort, position + 1).http, host, resolve);
     });
     onTestFinished(() => void server.close());
   }

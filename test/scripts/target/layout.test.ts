@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import {
   controlSocket,
+  createLayout,
   guestSocket,
-  layoutOf,
   makeSocketDir,
   removeTemporarySockets,
 } from "../../../scripts/target/layout.ts";
@@ -13,14 +13,14 @@ import { temporaryFolder } from "../../support/folders.ts";
 
 test("sockets are placed in the data directory if their paths are short enough", async () => {
   const dataDir = temporaryFolder();
-  const socketDir = await makeSocketDir(layoutOf(dataDir));
+  const socketDir = await makeSocketDir(createLayout(dataDir));
   expect(socketDir).toBe(join(dataDir, "sockets"));
   expect(statSync(socketDir).mode & 0o777).toBe(0o700);
 });
 
 test("sockets of a deeply nested data directory are placed elsewhere, and removed from there", async () => {
   const dataDir = join(temporaryFolder(), "deep".repeat(30));
-  const socketDir = await makeSocketDir(layoutOf(dataDir));
+  const socketDir = await makeSocketDir(createLayout(dataDir));
   for (const path of [guestSocket(socketDir, "node99"), controlSocket(socketDir)]) {
     expect(Buffer.byteLength(path)).toBeLessThanOrEqual(103);
   }

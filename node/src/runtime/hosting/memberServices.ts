@@ -6,7 +6,8 @@ export type AtMember = At<AnyService["fields"]>;
 export type MemberServices = {
   at(definition: AnyService): AtMember;
   /**
-   * Answers another member. @throws Error when there is no such service here, or it has no answer
+   * Responds to another member.
+   * @throws Error when there is no such service here, or it has no `answer` handler
    */
   answer(service: string, request: Uint8Array): Promise<Uint8Array>;
 };

@@ -13,20 +13,20 @@ const worker = fileURLToPath(new URL("./worker.ts", import.meta.url));
 const graceMs = 30_000;
 
 /** @throws Error if the process ends without a result; so do the other functions here */
-export function closedLoop(order: ClosedLoopOptions): Promise<ClosedLoopResult> {
-  return runInWorker<ClosedLoopResult>({ kind: "closed-loop", order });
+export function closedLoop(options: ClosedLoopOptions): Promise<ClosedLoopResult> {
+  return runInWorker<ClosedLoopResult>({ kind: "closed-loop", order: options });
 }
 
-export function etcdLoad(order: EtcdLoadOptions): Promise<ClosedLoopResult> {
-  return runInWorker<ClosedLoopResult>({ kind: "etcd-load", order });
+export function etcdLoad(options: EtcdLoadOptions): Promise<ClosedLoopResult> {
+  return runInWorker<ClosedLoopResult>({ kind: "etcd-load", order: options });
 }
 
-export function openLoop(order: OpenLoopOptions): Promise<OpenLoopResult> {
-  return runInWorker<OpenLoopResult>({ kind: "open-loop", order });
+export function openLoop(options: OpenLoopOptions): Promise<OpenLoopResult> {
+  return runInWorker<OpenLoopResult>({ kind: "open-loop", order: options });
 }
 
-export function probe(order: ProbeOptions): Promise<ProbeResult> {
-  return runInWorker<ProbeResult>({ kind: "probe", order });
+export function probe(options: ProbeOptions): Promise<ProbeResult> {
+  return runInWorker<ProbeResult>({ kind: "probe", order: options });
 }
 
 function runInWorker<Result>(task: LoadTask): Promise<Result> {

@@ -2,7 +2,7 @@
 import { copyFileSync, globSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { makeFolder } from "../../../../node/src/folder.ts";
-import { reasonOf } from "../../../lib/failure.ts";
+import { describeError } from "../../../lib/failure.ts";
 import { printError } from "../../../lib/terminal.ts";
 import type { AdaptNode } from "../../../local/context.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
@@ -58,7 +58,7 @@ export async function withClusters(
       .filter((member) => member.pid() === null);
     const endings = ended.map(({ name }) => `${name} has ended`);
     await copyLogs(dataDir, logDir);
-    throw new Error([reasonOf(error), ...endings, `the logs are in ${logDir}`].join("; "), {
+    throw new Error([describeError(error), ...endings, `the logs are in ${logDir}`].join("; "), {
       cause: error,
     });
   } finally {

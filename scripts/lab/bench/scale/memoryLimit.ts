@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { reasonOf } from "../../../lib/failure.ts";
+import { describeError } from "../../../lib/failure.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import type { AdaptNode } from "../../../local/context.ts";
@@ -43,7 +43,7 @@ export function createMemoryLimit(limitBytes: number, nodeCount: number): Memory
       });
     }
   } catch (error) {
-    return { refusal: reasonOf(error), adaptNode: (_, command) => command, remove };
+    return { refusal: describeError(error), adaptNode: (_, command) => command, remove };
   }
   const adaptNode: AdaptNode = (number, command) => ({
     ...command,
@@ -92,7 +92,7 @@ async function removeCgroup(directory: string): Promise<void> {
       rmdirSync(directory);
       return true;
     } catch (error) {
-      reason = reasonOf(error);
+      reason = describeError(error);
       return false;
     }
   };

@@ -1,7 +1,7 @@
 /** Runs the chosen parts of `bench --scale` one after another. A part that fails keeps its figures so far. */
 import { statfsSync } from "node:fs";
 import { join } from "node:path";
-import { reasonOf, StartError } from "../../../lib/failure.ts";
+import { describeError, StartError } from "../../../lib/failure.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { type Cluster, type ClustersOptions, withClusters } from "./clusters.ts";
 import {
@@ -102,7 +102,7 @@ async function runPart(part: Part, options: ScaleOptions): Promise<ScaleFigures>
     withClusters({ ...defaults, ...choice }, work).catch((error: unknown) => {
       signal.throwIfAborted();
       const subject = choice.withOurs === false ? "etcd: " : "";
-      failures.push({ part, reason: subject + reasonOf(error) });
+      failures.push({ part, reason: subject + describeError(error) });
     });
   await measurePart(part, recorder, attempt, etcd !== null);
   for (const [description, count] of failedCalls)

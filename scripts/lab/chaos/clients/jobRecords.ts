@@ -18,23 +18,23 @@ const kv = {
   response: schema.rangeResponse,
 };
 
-/** Reads from the first node that answers. If none does, gives the reasons. */
+/** Reads from the first node that responds. If none does, returns the reasons. */
 export async function readJobRecords(
   nodes: readonly NodeUnderTest[],
 ): Promise<JobRecords | Unobserved> {
   const reasons: string[] = [];
   for (const { name, url } of nodes) {
-    const books = await readAt(url).catch((error: unknown) => {
-      if (error instanceof NoAnswer) return unseen(error);
+    const records = await readAt(url).catch((error: unknown) => {
+      if (error instanceof ReadError) return unseen(error);
       throw error;
     });
-    if (!("unseen" in books)) return books;
-    reasons.push(`${name}: ${books.unseen}`);
+    if (!("unseen" in records)) return records;
+    reasons.push(`${name}: ${records.unseen}`);
   }
   return { unseen: reasons.join("; ") };
 }
 
-class NoAnswer extends Error {}
+class ReadError extends Error {}
 
 async function readAt(url: string): Promise<JobRecords> {
   let revision = 0;
@@ -48,7 +48,7 @@ async function readAt(url: string): Promise<JobRecords> {
     for (let key = from; ; ) {
       const request = { key, range_end: to ?? toBytes("\0"), limit: pageLength, revision };
       const reply = await callEtcd(url, kv, request);
-      if (reply.outcome !== "ok") throw new NoAnswer(reply.error);
+      if (reply.outcome !== "ok") throw new ReadError(reply.error);
       const { kvs, more, header } = reply.response;
       revision ||= header?.revision ?? 0;
       for (const { key: at, value } of kvs) {

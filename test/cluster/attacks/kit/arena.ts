@@ -11,7 +11,7 @@ import type { Cluster } from "../../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../../scripts/local/launch.ts";
 import { localRpcUrl } from "../../../../scripts/target/addresses.ts";
 import { guestSocket } from "../../../../scripts/target/layout.ts";
-import { findBasePort, nodePortsOf, pccsPortOf } from "../../../../scripts/target/ports.ts";
+import { findBasePort, getNodePorts, getPccsPort } from "../../../../scripts/target/ports.ts";
 import { readRecord } from "../../../../scripts/target/record.ts";
 import {
   type Counter,
@@ -50,8 +50,8 @@ const nodeEnvironment = {
 export async function startArena() {
   const basePort = await findBasePort(3);
   const dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  const peerPort = (position: number) => nodePortsOf(basePort, position + 1).peer;
-  const pccsUrl = `http://127.0.0.1:${pccsPortOf(basePort)}`;
+  const peerPort = (position: number) => getNodePorts(basePort, position + 1).peer;
+  const pccsUrl = `http://127.0.0.1:${getPccsPort(basePort)}`;
   const truth = { rpcUrl: localRpcUrl(basePort), pccsUrl };
   const hosts = await Promise.all(
     positions.map((position) => startHost({ ...truth, peerPort: peerPort(position) })),

@@ -35,8 +35,8 @@ import {
   receiptVerifierBytecode,
 } from "../../../../scripts/contracts/receiptVerifier.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
-import { proofOf as stateProofOf } from "../../commands/receipt/samples.ts";
-import { keyProofOf, signedTypes } from "./signing.ts";
+import { sampleProof as stateProofOf } from "../../commands/receipt/samples.ts";
+import { buildKeyProof, signedTypes } from "./signing.ts";
 
 const kmsKey = keccak_256(utf8ToBytes("kms"));
 const appKey = keccak_256(utf8ToBytes("app"));
@@ -62,7 +62,7 @@ test("the committed bytecode deploys under a chain's ordinary limits", async () 
     name: "Nodes",
     symbol: "NODE",
     owner: owner.address,
-    kmsRoot: addressOfKey(kmsKey),
+    kmsRoot: deriveAddress(kmsKey),
     genesisSize: 3,
     maxMembers: 256,
   };
@@ -80,7 +80,7 @@ test("the committed bytecode deploys under a chain's ordinary limits", async () 
 
 test("nodes register with proofs as dstack emits them, and mandate 1 begins", async () => {
   for (const [i, node] of nodes.entries()) {
-    await succeeds(
+    await expectSuccess(
       contract.write.mintNodeAccess([node.address, `node${i + 1}`], { account: owner }),
     );
     const tokenId = BigInt(i + 1);
@@ -93,14 +93,14 @@ test("nodes register with proofs as dstack emits them, and mandate 1 begins", as
       endpoint: `http://127.0.0.1:808${i + 1}`,
       peerEndpoint: `127.0.0.1:908${i + 1}`,
     };
-    const proof = keyProofOf({
+    const proof = buildKeyProof({
       kmsKey,
       appKey,
       appId: toBytes(contract.address),
       instanceId: toBytes(instanceId),
       nodePublicKey: toBytes(node.publicKey),
     });
-    await succeeds(contract.write.register([tokenId, record, proof], { account: node }));
+    await expectSuccess(contract.write.register([tokenId, record, proof], { account: node }));
   }
   expect(await contract.read.cluster()).toMatchObject({
     mandate: 1n,
@@ -122,7 +122,7 @@ test("two of three members end the mandate with signatures that anyone can submi
   const signatures = await Promise.all(nodes.slice(1).map((node) => node.signTypedData(typedData)));
   const certificate = concatHex(signatures);
   const { mandate, successor, deadline } = message;
-  await succeeds(
+  await expectSuccess(
     contract.write.submitNoConfidence([mandate, successor, deadline, 0b110n, certificate], {
       account: owner,
     }),
@@ -132,7 +132,7 @@ test("two of three members end the mandate with signatures that anyone can submi
 
 test("the receipt verifier accepts entries and keys under a checkpoint that a quorum signed", async () => {
   const verifier = await deployVerifier();
-  const entries = logOf(["first", "second", "third", "fourth", "fifth"]);
+  const entries = buildLog(["first", "second", "third", "fourth", "fifth"]);
   const hashes = entries.map((entry) => entry.hash);
   const logRoot = rootOf(extend(emptyFrontier, hashes, sha256Tree), sha256Tree);
   const [value, absence] = [await stateProofOf(counterKey), await stateProofOf("none")];
@@ -167,29 +167,29 @@ test("the receipt verifier accepts entries and keys under a checkpoint that a qu
       5 - at === entry.index,
     );
   }
-  await succeeds(contract.write.anchor([checkpoint, ...certificate], { account: owner }));
+  await expectSuccess(contract.write.anchor([checkpoint, ...certificate], { account: owner }));
   expect(await contract.read.latestAnchor()).toMatchObject(checkpoint);
 
-  const held = heldIn(value);
-  const shown = [toHex(counterKey), held, statePathOf(value)] as const;
-  expect(await verifier.read.verifyValue(shown)).toBe(true);
-  expect(await verifier.read.verifyValue([...shown, checkpoint, ...certificate])).toBe(true);
-  const others = [shown[0], { ...held, value: "0x36" }, shown[2]] as const;
-  expect(await verifier.read.verifyValue(others)).toBe(false);
+  const held = toContractValue(value);
+  const valueArgs = [toHex(counterKey), held, toStatePath(value)] as const;
+  expect(await verifier.read.verifyValue(valueArgs)).toBe(true);
+  expect(await verifier.read.verifyValue([...valueArgs, checkpoint, ...certificate])).toBe(true);
+  const tamperedArgs = [valueArgs[0], { ...held, value: "0x36" }, valueArgs[2]] as const;
+  expect(await verifier.read.verifyValue(tamperedArgs)).toBe(false);
   const neighbour = absence.neighbour ?? { keyHash: `0x${noHash}`, recordHash: `0x${noHash}` };
-  const none = [toHex("none"), neighbour, statePathOf(absence)] as const;
+  const none = [toHex("none"), neighbour, toStatePath(absence)] as const;
   expect(await verifier.read.verifyAbsence(none)).toBe(true);
-  expect(await verifier.read.verifyAbsence([shown[0], neighbour, none[2]])).toBe(false);
+  expect(await verifier.read.verifyAbsence([valueArgs[0], neighbour, none[2]])).toBe(false);
 });
 
-/** The answer of GET /proof in the contract's format. */
-function heldIn({ held }: Proof) {
+/** The response to GET /proof in the contract's format. */
+function toContractValue({ held }: Proof) {
   if (held === null) throw new Error("expected a key that holds something");
   const value = toHex(Buffer.from(held.value.base64, "base64"));
   return { ...held, lease: BigInt(held.lease), value };
 }
 
-function statePathOf({ revision, compacted, path }: Proof) {
+function toStatePath({ revision, compacted, path }: Proof) {
   return { revision, compacted, siblings: path };
 }
 
@@ -206,7 +206,7 @@ async function deployVerifier() {
 }
 
 /** A log in the form in which a leader writes it. */
-function logOf(payloads: readonly string[]): readonly Entry[] {
+function buildLog(payloads: readonly string[]): readonly Entry[] {
   const entries: Entry[] = [];
   for (const [at, payload] of payloads.entries()) {
     const draft = { index: at + 1, term: term(1), timeMs: 1_700_000_000_000 };
@@ -240,11 +240,11 @@ function contractAt(address: Address) {
   return getContract({ address, abi: membershipAbi, client: chain });
 }
 
-async function succeeds(transaction: Promise<Hex>): Promise<void> {
+async function expectSuccess(transaction: Promise<Hex>): Promise<void> {
   const { status } = await chain.waitForTransactionReceipt({ hash: await transaction });
   expect(status).toBe("success");
 }
 
-function addressOfKey(key: Uint8Array): Address {
+function deriveAddress(key: Uint8Array): Address {
   return privateKeyToAccount(toHex(key)).address;
 }

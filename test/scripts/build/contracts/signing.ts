@@ -25,7 +25,7 @@ export const signedTypes = {
 } as const;
 
 /** The chain of two signatures, signed and encoded as dstack's KMS and guest agent do. */
-export function keyProofOf(given: {
+export function buildKeyProof(inputs: {
   readonly kmsKey: Uint8Array;
   readonly appKey: Uint8Array;
   readonly appId: Uint8Array;
@@ -33,7 +33,7 @@ export function keyProofOf(given: {
   /** Uncompressed. */
   readonly nodePublicKey: Uint8Array;
 }) {
-  const { kmsKey, appKey, appId, instanceId, nodePublicKey } = given;
+  const { kmsKey, appKey, appId, instanceId, nodePublicKey } = inputs;
   const compressed = secp256k1.ProjectivePoint.fromHex(nodePublicKey).toRawBytes(true);
   const purpose = `cluster-node:${bytesToHex(instanceId)}`;
   const nodeMessage = utf8ToBytes(`${purpose}:${bytesToHex(compressed)}`);
@@ -45,13 +45,13 @@ export function keyProofOf(given: {
   return {
     derivedPublicKey: toHex(nodePublicKey.slice(1)),
     appPublicKey: toHex(secp256k1.getPublicKey(appKey, false).slice(1)),
-    appSignature: signatureOf(appKey, nodeMessage),
-    kmsSignature: signatureOf(kmsKey, kmsMessage),
+    appSignature: signMessage(appKey, nodeMessage),
+    kmsSignature: signMessage(kmsKey, kmsMessage),
   };
 }
 
 /** r, s and v (0 or 1), for the raw Keccak hash of the message. */
-function signatureOf(key: Uint8Array, message: Uint8Array): Hex {
+function signMessage(key: Uint8Array, message: Uint8Array): Hex {
   const signature = secp256k1.sign(keccak_256(message), key, { lowS: true });
   return toHex(concatBytes(signature.toCompactRawBytes(), Uint8Array.of(signature.recovery)));
 }

@@ -17,7 +17,7 @@ import {
 } from "viem";
 import { publicKeyToAddress } from "viem/utils";
 import { expect, test } from "vitest";
-import { keyProofOf, signedTypes } from "./signing.ts";
+import { buildKeyProof, signedTypes } from "./signing.ts";
 
 // The contract's tests read this file. Its values are computed here with independent libraries.
 const vectorsPath = "../../../../contracts/test/vectors.json";
@@ -35,7 +35,7 @@ test("the contract's test vectors are what noble and viem compute", async () => 
 });
 
 function keyProofVector() {
-  const [kmsKey, appKey, nodeKey] = ["kms", "app", "node"].map(secretOf) as [Key, Key, Key];
+  const [kmsKey, appKey, nodeKey] = ["kms", "app", "node"].map(deriveSecret) as [Key, Key, Key];
   const appId = keccak_256(utf8ToBytes("app id")).slice(0, 20);
   const instanceId = keccak_256(utf8ToBytes("instance id")).slice(0, 20);
   const nodePublicKey = secp256k1.getPublicKey(nodeKey, false);
@@ -44,13 +44,13 @@ function keyProofVector() {
     appId: toHex(appId),
     instanceId: toHex(instanceId),
     caller: publicKeyToAddress(toHex(nodePublicKey)),
-    ...keyProofOf({ kmsKey, appKey, appId, instanceId, nodePublicKey }),
+    ...buildKeyProof({ kmsKey, appKey, appId, instanceId, nodePublicKey }),
   };
 }
 
 type Key = Uint8Array;
 
-function secretOf(name: string): Key {
+function deriveSecret(name: string): Key {
   return keccak_256(utf8ToBytes(`test vector: ${name}`));
 }
 
@@ -89,8 +89,8 @@ function digestVectors() {
 
 /** A genesis of three members, followed in mandate 2 by a cold start that does not name the second. */
 function beginningVectors() {
-  const bootKeys = ["one", "two", "three"].map(secretOf);
-  const coldKeys = [secretOf("four"), new Uint8Array(32), secretOf("six")];
+  const bootKeys = ["one", "two", "three"].map(deriveSecret);
+  const coldKeys = [deriveSecret("four"), new Uint8Array(32), deriveSecret("six")];
   const genesis = beginning(new Uint8Array(32), 1, bootKeys);
   return {
     bootKeys: bootKeys.map((key) => toHex(key)),
@@ -101,11 +101,13 @@ function beginningVectors() {
 }
 
 function beginning(
-  former: Uint8Array,
+  previous: Uint8Array,
   mandate: number,
   bootKeys: readonly Uint8Array[],
 ): Uint8Array {
-  return sha256(concatBytes(former, hexToBytes(toHex(mandate, { size: 8 }).slice(2)), ...bootKeys));
+  return sha256(
+    concatBytes(previous, hexToBytes(toHex(mandate, { size: 8 }).slice(2)), ...bootKeys),
+  );
 }
 
 /** A log with this many entries, its RFC 9162 tree head, and an inclusion proof for every entry. */
@@ -169,13 +171,13 @@ function stateVector(size: number) {
   const leaves = keys.map(({ leaf }) => leaf);
   const none = Array.from({ length: 10 }, (_, i) => stringToHex(`none ${i}`));
   return {
-    hash: stateHashOver(trieRoot(leaves, 0)),
+    hash: computeStateHash(trieRoot(leaves, 0)),
     present: keys.map(({ key, held, leaf }) => {
       const path = { revision, compacted, siblings: triePath(leaf.keyHash, leaves).siblings };
       return encodeAbiParameters(valueParameters, [key, held, path]);
     }),
     absent: none.map((key) => {
-      const { siblings, end } = triePath(keyHashOf(key), leaves);
+      const { siblings, end } = triePath(hashKey(key), leaves);
       const neighbour = end ?? { keyHash: zero, recordHash: zero };
       const path = { revision, compacted, siblings };
       return encodeAbiParameters(absenceParameters, [key, neighbour, path]);
@@ -188,12 +190,12 @@ function millionKeysVector() {
   const { key, held, leaf } = keyVector(7);
   const siblings = Array.from({ length: 21 }, (_, i) => sha256Hex(stringToHex(`sibling ${i}`)));
   const root = siblings.reduce((node, sibling, i) => {
-    const isRight = bitOf(leaf.keyHash, siblings.length - 1 - i) === 1;
-    return isRight ? sha256Of("0x01", sibling, node) : sha256Of("0x01", node, sibling);
+    const isRight = bitAt(leaf.keyHash, siblings.length - 1 - i) === 1;
+    return isRight ? sha256Concat("0x01", sibling, node) : sha256Concat("0x01", node, sibling);
   }, leafHash(leaf));
   const path = { revision, compacted, siblings };
   return {
-    hash: stateHashOver(root),
+    hash: computeStateHash(root),
     present: encodeAbiParameters(valueParameters, [key, held, path]),
   };
 }
@@ -208,25 +210,26 @@ function keyVector(i: number) {
     salt: sha256Hex(key).slice(0, 34) as Hex,
     value: i % 3 === 0 ? ("0x" as Hex) : stringToHex(`value ${i}`),
   };
-  const recordHash = sha256Of(
+  const recordHash = sha256Concat(
     "0x03",
-    ...[held.createRevision, held.modRevision, held.version].map((each) => sized(each, 6)),
-    sized(held.lease, 8),
-    sha256Of(held.salt, held.value),
+    ...[held.createRevision, held.modRevision, held.version].map((each) => toSizedHex(each, 6)),
+    toSizedHex(held.lease, 8),
+    sha256Concat(held.salt, held.value),
   );
-  return { key, held, leaf: { keyHash: keyHashOf(key), recordHash } };
+  return { key, held, leaf: { keyHash: hashKey(key), recordHash } };
 }
 
-const sized = (value: number | bigint, size: number): Hex => numberToHex(value, { size });
-const sha256Of = (...parts: readonly Hex[]): Hex => sha256Hex(concatHex(parts));
-const keyHashOf = (key: Hex): Hex => sha256Of("0x04", key);
-const leafHash = ({ keyHash, recordHash }: StateLeaf): Hex => sha256Of("0x00", keyHash, recordHash);
-const stateHashOver = (root: Hex): Hex =>
-  sha256Of("0x02", sized(revision, 6), sized(compacted, 6), root);
-const bitOf = (hash: Hex, depth: number): number =>
+const toSizedHex = (value: number | bigint, size: number): Hex => numberToHex(value, { size });
+const sha256Concat = (...parts: readonly Hex[]): Hex => sha256Hex(concatHex(parts));
+const hashKey = (key: Hex): Hex => sha256Concat("0x04", key);
+const leafHash = ({ keyHash, recordHash }: StateLeaf): Hex =>
+  sha256Concat("0x00", keyHash, recordHash);
+const computeStateHash = (root: Hex): Hex =>
+  sha256Concat("0x02", toSizedHex(revision, 6), toSizedHex(compacted, 6), root);
+const bitAt = (hash: Hex, depth: number): number =>
   Number((BigInt(hash) >> BigInt(255 - depth)) & 1n);
 const below = (leaves: readonly StateLeaf[], depth: number, side: number) =>
-  leaves.filter(({ keyHash }) => bitOf(keyHash, depth) === side);
+  leaves.filter(({ keyHash }) => bitAt(keyHash, depth) === side);
 
 /** A trie in which a subtree with only one leaf is replaced by this leaf. */
 function trieRoot(leaves: readonly StateLeaf[], depth: number): Hex {
@@ -234,7 +237,7 @@ function trieRoot(leaves: readonly StateLeaf[], depth: number): Hex {
   if (first === undefined) return zero;
   if (second === undefined) return leafHash(first);
   const [left, right] = [below(leaves, depth, 0), below(leaves, depth, 1)];
-  return sha256Of("0x01", trieRoot(left, depth + 1), trieRoot(right, depth + 1));
+  return sha256Concat("0x01", trieRoot(left, depth + 1), trieRoot(right, depth + 1));
 }
 
 /** The sibling hashes, from the leaf up. */
@@ -242,7 +245,7 @@ function triePath(keyHash: Hex, all: readonly StateLeaf[]) {
   const siblings: Hex[] = [];
   let leaves = all;
   for (let depth = 0; leaves.length > 1; depth += 1) {
-    const side = bitOf(keyHash, depth);
+    const side = bitAt(keyHash, depth);
     siblings.unshift(trieRoot(below(leaves, depth, 1 - side), depth + 1));
     leaves = below(leaves, depth, side);
   }

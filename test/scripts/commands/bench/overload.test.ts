@@ -15,10 +15,10 @@ const wire =
 
 test("responses are parsed however their bytes are split", () => {
   for (let size = 1; size <= wire.length; size++) {
-    const answers: HttpResponse[] = [];
-    const read = createResponseReader((answer) => answers.push(answer));
+    const responses: HttpResponse[] = [];
+    const read = createResponseReader((response) => responses.push(response));
     for (let at = 0; at < wire.length; at += size) read(Buffer.from(wire.slice(at, at + size)));
-    expect(answers).toEqual([
+    expect(responses).toEqual([
       { status: 200, retryAfterSeconds: null, body: "{}" },
       { status: 503, retryAfterSeconds: 3, body: '{"code":"overloaded"}' },
     ]);
@@ -80,7 +80,7 @@ test("a closed loop leaves no request in flight", async () => {
       answered += 1;
     });
   });
-  // The load lasts until a client has had an answer: only then does it send a second request.
+  // The load lasts until a client has had a response: only then does it send a second request.
   const connections = 4;
   pauseUntil(() => answered > connections);
   const result = await runClosedLoop({

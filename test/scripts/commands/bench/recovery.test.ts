@@ -23,11 +23,11 @@ const refuses: RequestListener = (_request, response) => void response.writeHead
 const hangs: RequestListener = () => undefined;
 
 /** The first member leads. */
-async function subjectOf(...members: readonly RequestListener[]): Promise<BenchSystem> {
+async function createBenchSystem(...members: readonly RequestListener[]): Promise<BenchSystem> {
   const urls = await Promise.all(members.map(serveHttp));
   const target = (position: number) =>
     ({ url: urls[position] ?? "", method: "POST", body: null }) as const;
-  const at = (answer: unknown) => (answer as { readonly at: number }).at;
+  const at = (response: unknown) => (response as { readonly at: number }).at;
   return {
     name: "fake",
     urls,
@@ -46,24 +46,24 @@ async function subjectOf(...members: readonly RequestListener[]): Promise<BenchS
 }
 
 test("a service has recovered once any member acknowledges, even if the failed one hangs", async () => {
-  let asked = 0;
+  let requestCount = 0;
   const elects: RequestListener = (request, response) => {
-    asked += 1;
-    (asked > 3 ? acknowledges : refuses)(request, response);
+    requestCount += 1;
+    (requestCount > 3 ? acknowledges : refuses)(request, response);
   };
-  const subject = await subjectOf(hangs, refuses, elects);
+  const subject = await createBenchSystem(hangs, refuses, elects);
   const sinceMs = performance.now();
   expect(await waitForAcknowledgement(subject, 0)).toBeGreaterThan(sinceMs);
-  expect(asked).toBeGreaterThan(3);
+  expect(requestCount).toBeGreaterThan(3);
 });
 
 test("a failed leader that acknowledges a write is an error", async () => {
-  const subject = await subjectOf(acknowledges, refuses, refuses);
+  const subject = await createBenchSystem(acknowledges, refuses, refuses);
   await expect(waitForAcknowledgement(subject, 0)).rejects.toThrow("fake0 acknowledged a write");
 });
 
 test("the newest write is one that the others acknowledged", async () => {
-  const subject = await subjectOf(
+  const subject = await createBenchSystem(
     (_request, response) => void response.end('{"at": 9}'),
     refuses,
     acknowledges,
@@ -72,44 +72,47 @@ test("the newest write is one that the others acknowledged", async () => {
 });
 
 test("a member has caught up once its own read shows the newest write", async () => {
-  let shown = 4;
+  let visiblePosition = 4;
   const catchesUp: RequestListener = (_request, response) => {
-    shown += 1;
-    response.end(`{"at": ${shown}}`);
+    visiblePosition += 1;
+    response.end(`{"at": ${visiblePosition}}`);
   };
-  await waitUntilVisible(await subjectOf(hangs, catchesUp, hangs), { position: 1, newest: 7 });
-  expect(shown).toBe(7);
+  await waitUntilVisible(await createBenchSystem(hangs, catchesUp, hangs), {
+    position: 1,
+    newest: 7,
+  });
+  expect(visiblePosition).toBe(7);
 });
 
 test("no write is sent before the fault is injected, and the leader is healed once it is replaced", async () => {
-  const happened: string[] = [];
+  const events: string[] = [];
   const others: RequestListener = (request, response) => {
-    if (happened.at(-1) !== "write") happened.push("write");
+    if (events.at(-1) !== "write") events.push("write");
     acknowledges(request, response);
   };
-  const subject = await subjectOf((request, response) => {
-    const isHealed = happened.includes("healed");
-    if (isHealed && happened.at(-1) !== "read") happened.push("read");
+  const subject = await createBenchSystem((request, response) => {
+    const isHealed = events.includes("healed");
+    if (isHealed && events.at(-1) !== "read") events.push("read");
     (isHealed ? acknowledges : hangs)(request, response);
   }, others);
   const fault: Fault = {
     name: "fake",
     inject: async () => {
       await new Promise((resolve) => setImmediate(resolve));
-      happened.push("struck");
+      events.push("struck");
     },
-    heal: async () => void happened.push("healed"),
+    heal: async () => void events.push("healed"),
   };
-  const ready = async () => void happened.push("ready");
+  const ready = async () => void events.push("ready");
   const { unavailableMs, wholeMs } = await measureRecovery({ ...subject, ready }, fault);
-  expect(happened).toEqual(["struck", "write", "healed", "read", "ready"]);
+  expect(events).toEqual(["struck", "write", "healed", "read", "ready"]);
   expect(unavailableMs).toBeGreaterThan(0);
   expect(wholeMs).toBeGreaterThan(0);
 });
 
 test("a partition fails without a proxy in the path", async () => {
   const partition = faults.find(({ name }) => name === "partition");
-  await expect(partition?.inject(await subjectOf(hangs), 0)).rejects.toThrow(
+  await expect(partition?.inject(await createBenchSystem(hangs), 0)).rejects.toThrow(
     "there is no proxy between the members of fake",
   );
 });
@@ -160,12 +163,15 @@ test.runIf(canFindSocketOwners)(
 );
 
 test("the report has each fault's minimum, median and maximum, and the ratio of medians", () => {
-  const of = (subject: string, ...unavailable: readonly number[]) => ({
+  const measurement = (subject: string, ...unavailable: readonly number[]) => ({
     fault: "pause",
     subject,
     recoveries: unavailable.map((unavailableMs) => ({ unavailableMs, wholeMs: 50 })),
   });
-  const measured = [of("ours", 1_200, 900, 1_000), of("theirs", 2_000, 1_900, 2_600)];
+  const measured = [
+    measurement("ours", 1_200, 900, 1_000),
+    measurement("theirs", 2_000, 1_900, 2_600),
+  ];
   const report = formatRecovery({ times: 3, measured });
   expect(report).toContain("3 times each way; a proxy in every path");
   expect(report).toMatch(/^pause +ours +900 +1000 +1200 +50 +50 +50$/m);

@@ -6,14 +6,14 @@ import { listenLocally } from "../../../support/servers.ts";
 
 test("a removal whose response was lost counts as done once nothing is left", async () => {
   const containers = ["a", "b"];
-  const server = createServer((request, answer) => {
+  const server = createServer((request, response) => {
     request.resume();
     if (request.method !== "DELETE") {
-      answer.setHeader("content-type", "application/json");
-      answer.end(JSON.stringify({ healthy: 2, urls: [], replicas: [{}, {}] }));
+      response.setHeader("content-type", "application/json");
+      response.end(JSON.stringify({ healthy: 2, urls: [], replicas: [{}, {}] }));
       return;
     }
-    if (containers.length === 0) answer.writeHead(404).end("{}");
+    if (containers.length === 0) response.writeHead(404).end("{}");
     else request.socket.destroy();
     containers.length = 0;
   });
@@ -24,14 +24,14 @@ test("a removal whose response was lost counts as done once nothing is left", as
     containers: () => Promise.resolve([...containers] as never),
     left: () => Promise.resolve([...containers] as never),
   };
-  const ending = new AbortController();
+  const shutdown = new AbortController();
   const client = startDeploymentClient({
     nodes: [{ url: `http://127.0.0.1:${port}` } as NodeUnderTest],
     workloads: workloads as Workloads,
     nowNs: () => 0,
-    signal: ending.signal,
+    signal: shutdown.signal,
   });
   expect(await client.becomesHealthy(60_000)).toBe(true);
-  ending.abort();
+  shutdown.abort();
   expect(await client.settled()).toMatchObject({ running: 2, left: [], unasked: [] });
 });

@@ -3,15 +3,15 @@ import { allFaults } from "../../../../scripts/lab/chaos/faults/all.ts";
 import { drawSchedule } from "../../../../scripts/lab/chaos/schedule/schedule.ts";
 
 const options = { faults: allFaults, nodeCount: 3, durationMs: 120_000, each: false };
-const shownOf = (seed: number) =>
+const describeSchedule = (seed: number) =>
   drawSchedule({ ...options, seed }).map(({ fault, ...planned }) => ({
     ...planned,
     fault: fault.name,
   }));
 
 test("the same seed draws the same schedule, another seed another", () => {
-  expect(shownOf(7)).toEqual(shownOf(7));
-  expect(shownOf(7)).not.toEqual(shownOf(8));
+  expect(describeSchedule(7)).toEqual(describeSchedule(7));
+  expect(describeSchedule(7)).not.toEqual(describeSchedule(8));
 });
 
 test("faults do not overlap, and the run starts and ends without one", () => {

@@ -50,7 +50,7 @@ beforeAll(async () => {
 });
 afterAll(() => anvil?.stop());
 
-function deploymentOf(contract: Address): Deployment & { readonly contract: Address } {
+function createDeployment(contract: Address): Deployment & { readonly contract: Address } {
   return {
     ...blankDeployment,
     chainId: 31_337,
@@ -68,7 +68,7 @@ async function create(creations: readonly Creation[]): Promise<void> {
 test.for(releasedBuilds().map((build, at) => [at, build] as const))(
   "contracts created by release %i are found, and not created again",
   async ([, build]) => {
-    const deployment = deploymentOf(Hex.random(20));
+    const deployment = createDeployment(Hex.random(20));
     const { contract, founder } = deployment;
     const jobs = jobContractCreations(contract, build);
     const votes = governanceCreations(contract, founder ?? "", build.votes.pace, build);
@@ -84,7 +84,7 @@ test.for(releasedBuilds().map((build, at) => [at, build] as const))(
 );
 
 test("recorded contracts are used, whichever version created them", async () => {
-  const deployment = deploymentOf(Hex.random(20));
+  const deployment = createDeployment(Hex.random(20));
   const [released] = releasedBuilds() as [Build];
   // From a version that is no longer known.
   const jobBook = released.bytecode.jobBook.replace(/.{4}(?=.{16}$)/, "aaaa") as Hex.Hex;
@@ -92,17 +92,17 @@ test("recorded contracts are used, whichever version created them", async () => 
   const created = jobContractCreations(deployment.contract, forgotten);
   await create(created);
   const [receiptVerifier, book] = created.map(({ address }) => address);
-  const noted = { ...deployment, founder: null, contracts: { receiptVerifier, jobBook: book } };
-  const located = await locateContracts(rpc, noted as typeof deployment);
+  const recorded = { ...deployment, founder: null, contracts: { receiptVerifier, jobBook: book } };
+  const located = await locateContracts(rpc, recorded as typeof deployment);
   expect(located.contracts).toEqual({ receiptVerifier, jobBook: book });
   expect(await missingContracts(rpc, located)).toEqual([]);
 });
 
 test("recorded contracts that were never created are created by the current version", async () => {
-  const deployment = { ...deploymentOf(Hex.random(20)), founder: null };
+  const deployment = { ...createDeployment(Hex.random(20)), founder: null };
   const { contract } = deployment;
-  const nowhere = { receiptVerifier: Hex.random(20), jobBook: Hex.random(20) };
-  const located = await locateContracts(rpc, { ...deployment, contracts: nowhere });
+  const undeployed = { receiptVerifier: Hex.random(20), jobBook: Hex.random(20) };
+  const located = await locateContracts(rpc, { ...deployment, contracts: undeployed });
   expect(located.contracts).toEqual(computeJobAddresses(contract));
   const missing = await missingContracts(rpc, located);
   expect(missing.map(({ kind }) => kind)).toEqual(["receiptVerifier", "jobBook"]);

@@ -1,4 +1,4 @@
-/** What `deploy` refuses before it contacts a chain, and what it prints at the end. */
+/** The checks that `deploy` makes before it contacts a chain, and its final output. */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -52,8 +52,8 @@ test("a rehearsal with --rpc leaves that chain running, and explains how governa
   expect(rehearsed.text).toMatch(new RegExp(`governance stake .* --unlocked ${developer}\\n`));
   expect(rehearsed.text).not.toContain("--account");
   const [, command = ""] = /npx dstack-cluster deploy (.*)$/.exec(rehearsed.text ?? "") ?? [];
-  const goneOnWith = await main([...command.split(" "), "--dry-run"]);
-  expect(goneOnWith).toMatchObject({ exitCode: 0, document: { contract } });
+  const resumed = await main([...command.split(" "), "--dry-run"]);
+  expect(resumed).toMatchObject({ exitCode: 0, document: { contract } });
 
   // Replaces a vote by its effect.
   const { timelock } = await readGovernanceAddresses(
@@ -64,34 +64,38 @@ test("a rehearsal with --rpc leaves that chain running, and explains how governa
   await anvil.rpc("anvil_setBalance", [timelock, "0xde0b6b3a7640000"]);
   await anvil.rpc("eth_sendTransaction", [{ from: timelock, to: contract, data: "0x79ba5097" }]);
   const rehearsal = join(dir, "rehearsal");
-  const its = ["--dir", rehearsal, "--record", join(rehearsal, "releases.json")];
-  const again = await main([...chain, ...its, "--unlocked", developer, "--yes"]);
+  const rehearsalArgs = ["--dir", rehearsal, "--record", join(rehearsal, "releases.json")];
+  const again = await main([...chain, ...rehearsalArgs, "--unlocked", developer, "--yes"]);
   expect(again.text).toContain(`It belongs to its governance, ${governance}.`);
   expect(again.text).not.toContain("acceptOwnership");
 
   // The tokens belong to the operator who signed first, and he lends them. New ones need a vote.
   const [, operator = ""] = await anvil.rpc<readonly string[]>("eth_accounts");
-  const pass = async (seconds: number) => {
+  const advanceTime = async (seconds: number) => {
     await anvil.rpc("evm_increaseTime", [seconds]);
     await anvil.rpc("evm_mine");
   };
   const fourth = ["--members", "4", "--member", `node4=0x${"a4".repeat(20)}`];
-  const deploy = (by: string) => main([...chain, ...its, "--unlocked", by, "--yes", ...fourth]);
-  const left = await deploy(developer);
-  expect(left).toMatchObject({ exitCode: 1, text: expect.stringContaining("run this again") });
+  const deploy = (by: string) =>
+    main([...chain, ...rehearsalArgs, "--unlocked", by, "--yes", ...fourth]);
+  const incomplete = await deploy(developer);
+  expect(incomplete).toMatchObject({
+    exitCode: 1,
+    text: expect.stringContaining("run this again"),
+  });
   const [, proposing = ""] =
-    /npx dstack-cluster governance (propose .*)/.exec(left.text ?? "") ?? [];
+    /npx dstack-cluster governance (propose .*)/.exec(incomplete.text ?? "") ?? [];
   expect(proposing).toContain(`'mintNodeAccess(address,string)' ${operator} node4 --rpc`);
   const voting = [...chain, "--governance", governance, "--unlocked", developer, "--yes"];
   await governanceCommand(["stake", "200000", ...voting]);
-  await pass(1);
+  await advanceTime(1);
   const words = proposing.replaceAll("'", "").split(" ");
   const { id } = (await governanceCommand([...words, "--yes"])).document as { readonly id: string };
-  await pass(pace.votingDelay + 1);
+  await advanceTime(pace.votingDelay + 1);
   await governanceCommand(["vote", id, "for", ...voting]);
-  await pass(pace.votingPeriod);
+  await advanceTime(pace.votingPeriod);
   await governanceCommand(["carry", id, ...voting]);
-  await pass(pace.delay);
+  await advanceTime(pace.delay);
   await governanceCommand(["carry", id, ...voting]);
   expect(await deploy(operator)).toMatchObject({
     exitCode: 0,

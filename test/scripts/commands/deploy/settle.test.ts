@@ -1,4 +1,4 @@
-/** Finds the contract of a folder: always its own, whatever else its account does. */
+/** A deployment folder always resolves to its own contract, whatever else its account does. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
@@ -14,8 +14,8 @@ import { temporaryFolder } from "../../../support/folders.ts";
 import { deployKms, type Kms } from "../../../support/kms.ts";
 import { patienceMs } from "../../../support/patience.ts";
 
-const walletOf = (digits: string): Address => `0x${digits.repeat(20)}`;
-const [payer, multisig] = [walletOf("a1"), walletOf("0f")];
+const makeAddress = (digits: string): Address => `0x${digits.repeat(20)}`;
+const [payer, multisig] = [makeAddress("a1"), makeAddress("0f")];
 let anvil: Anvil;
 let kms: Kms;
 
@@ -25,8 +25,8 @@ beforeAll(async () => {
 });
 afterAll(() => anvil?.stop());
 
-async function settled(dir: string, by: Address | null, ...args: readonly string[]) {
-  const places = [
+async function resolveDeployment(dir: string, by: Address | null, ...args: readonly string[]) {
+  const locationArgs = [
     "--rpc",
     anvil.url,
     "--dir",
@@ -34,37 +34,46 @@ async function settled(dir: string, by: Address | null, ...args: readonly string
     "--record",
     await recordPlaceholderRelease(dir, "1.0.0"),
   ];
-  const options = parseDeployOptions([...places, ...args]);
+  const options = parseDeployOptions([...locationArgs, ...args]);
   return await resolveOptions(createRpcEndpoint(anvil.url, 0, patienceMs), options, by);
 }
 
-const decisions = ["--release", "1.0.0", "--gateway", "gate.example"];
-const first = () => ["--kms", kms.address, ...decisions, `RPC_URLS=${anvil.url}`];
+const settings = ["--release", "1.0.0", "--gateway", "gate.example"];
+const first = () => ["--kms", kms.address, ...settings, `RPC_URLS=${anvil.url}`];
 
 /** A folder from a run that was interrupted before it sent anything. */
-async function begun(...args: readonly string[]): Promise<[dir: string, deployment: Deployment]> {
+async function createInterruptedDeployment(
+  ...args: readonly string[]
+): Promise<[dir: string, deployment: Deployment]> {
   const dir = temporaryFolder();
-  const { deployment } = await settled(dir, payer, ...first(), ...args);
+  const { deployment } = await resolveDeployment(dir, payer, ...first(), ...args);
   await writeDeployment(dir, deployment);
   return [dir, deployment];
 }
 
 test("the owner and the contract's address stay fixed, whoever pays", async () => {
-  const [dir, { contract }] = await begun("--owner", multisig);
-  const again = await settled(dir, walletOf("a2"));
+  const [dir, { contract }] = await createInterruptedDeployment("--owner", multisig);
+  const again = await resolveDeployment(dir, makeAddress("a2"));
   expect(again).toMatchObject({ isDeployed: false, deployment: { contract } });
   expect(again.deployment.creation?.owner).toBe(multisig);
-  expect((await begun())[1].creation?.owner).toBe(payer);
-  await expect(settled(temporaryFolder(), null, ...first())).rejects.toThrow(/expected --owner/);
+  expect((await createInterruptedDeployment())[1].creation?.owner).toBe(payer);
+  await expect(resolveDeployment(temporaryFolder(), null, ...first())).rejects.toThrow(
+    /expected --owner/,
+  );
 });
 
 test("two folders of one account get different contracts", async () => {
-  const [[, one], [, other]] = [await begun(), await begun()];
+  const [[, one], [, other]] = [
+    await createInterruptedDeployment(),
+    await createInterruptedDeployment(),
+  ];
   expect(one.contract).not.toBe(other.contract);
 });
 
 test("a deployed contract is not recreated if an endpoint does not show it", async () => {
-  const [dir, { creation: _, ...deployment }] = await begun();
+  const [dir, { creation: _, ...deployment }] = await createInterruptedDeployment();
   await writeDeployment(dir, deployment);
-  await expect(settled(dir, payer)).rejects.toThrow(/shows no contract at 0x\w+, where it was/);
+  await expect(resolveDeployment(dir, payer)).rejects.toThrow(
+    /shows no contract at 0x\w+, where it was/,
+  );
 });

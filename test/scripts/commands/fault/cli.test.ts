@@ -6,9 +6,9 @@ import type {
   Target,
 } from "../../../../scripts/lab/faults/action.ts";
 
-const actionOf = (line: string) => parseFaultOptions(line.split(" ")).action;
+const parseAction = (line: string) => parseFaultOptions(line.split(" ")).action;
 
-function lever(act: EnvironmentFault, ...targets: readonly Target[]): FaultAction {
+function environmentFault(act: EnvironmentFault, ...targets: readonly Target[]): FaultAction {
   return { kind: "lever", act, targets };
 }
 
@@ -19,21 +19,21 @@ test.for([
   ["resume 2", { kind: "nodes", act: "resume", targets: [2] }],
   ["rollback 3", { kind: "nodes", act: "rollback", targets: [3] }],
   ["clone leader", { kind: "nodes", act: "clone", targets: ["leader"] }],
-  ["partition 1 2", lever({ kind: "partition", oneWay: false }, 1, 2)],
-  ["partition leader --one-way", lever({ kind: "partition", oneWay: true }, "leader")],
+  ["partition 1 2", environmentFault({ kind: "partition", oneWay: false }, 1, 2)],
+  ["partition leader --one-way", environmentFault({ kind: "partition", oneWay: true }, "leader")],
   [
     "partition 1 2 --from 3 leader --stay",
-    lever({ kind: "partition", from: [3, "leader"], oneWay: false, stay: true }, 1, 2),
+    environmentFault({ kind: "partition", from: [3, "leader"], oneWay: false, stay: true }, 1, 2),
   ],
-  ["slow 1 200", lever({ kind: "slow", delayMs: 200 }, 1)],
-  ["lossy all 5", lever({ kind: "lossy", lossPercent: 5 }, "all")],
-  ["clock 2 +1h", lever({ kind: "clock", offMs: 3_600_000 }, 2)],
-  ["clock leader -30m", lever({ kind: "clock", offMs: -1_800_000 }, "leader")],
-  ["clock 2 0", lever({ kind: "clock", offMs: 0 }, 2)],
-  ["lies 2", lever({ kind: "rpc", behaviour: "lies-mandate" }, 2)],
-  ["lies 2 roster", lever({ kind: "rpc", behaviour: "lies-roster" }, 2)],
-  ["rpc 2 late-logs", lever({ kind: "rpc", behaviour: "late-logs" }, 2)],
-  ["rpc 2 hangs", lever({ kind: "rpc", behaviour: "hangs" }, 2)],
+  ["slow 1 200", environmentFault({ kind: "slow", delayMs: 200 }, 1)],
+  ["lossy all 5", environmentFault({ kind: "lossy", lossPercent: 5 }, "all")],
+  ["clock 2 +1h", environmentFault({ kind: "clock", offMs: 3_600_000 }, 2)],
+  ["clock leader -30m", environmentFault({ kind: "clock", offMs: -1_800_000 }, "leader")],
+  ["clock 2 0", environmentFault({ kind: "clock", offMs: 0 }, 2)],
+  ["lies 2", environmentFault({ kind: "rpc", behaviour: "lies-mandate" }, 2)],
+  ["lies 2 roster", environmentFault({ kind: "rpc", behaviour: "lies-roster" }, 2)],
+  ["rpc 2 late-logs", environmentFault({ kind: "rpc", behaviour: "late-logs" }, 2)],
+  ["rpc 2 hangs", environmentFault({ kind: "rpc", behaviour: "hangs" }, 2)],
   ["handover 2", { kind: "handover", to: 2 }],
   ["chain stop", { kind: "chain", act: "stop" }],
   ["chain delay 12", { kind: "block-time", seconds: 12 }],
@@ -45,7 +45,7 @@ test.for([
   ["agent start", { kind: "start-agents" }],
   ["heal", { kind: "heal" }],
 ] as const)("%s", ([line, action]) => {
-  expect(actionOf(line)).toEqual(action);
+  expect(parseAction(line)).toEqual(action);
 });
 
 test("options may come before or after the subcommand", () => {
@@ -83,12 +83,12 @@ test.for([
   ["heal --compose p --data-dir d", "cannot be used with option"],
   ["kill 1 --timeout 0", "Expected a whole number from 1"],
 ] as const)("%s is refused: %s", ([line, expected]) => {
-  expect(() => actionOf(line)).toThrow(expected);
+  expect(() => parseAction(line)).toThrow(expected);
 });
 
 test("a missing subcommand lists the available ones", () => {
   const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   onTestFinished(() => stderr.mockRestore());
-  expect(() => actionOf("chain")).toThrow("expected one of these commands");
+  expect(() => parseAction("chain")).toThrow("expected one of these commands");
   expect(stderr.mock.calls.join("")).toMatch(/^Usage: dstack-cluster fault chain/);
 });

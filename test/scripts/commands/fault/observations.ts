@@ -1,13 +1,13 @@
 /** Observations of clusters, written by hand. */
 import type { Observation, ObservedNode } from "../../../../scripts/lab/observation.ts";
 
-export const urlOf = (number: number) => `http://127.0.0.1:${8_080 + number}`;
+export const nodeUrl = (number: number) => `http://127.0.0.1:${8_080 + number}`;
 
-export function nodeSight(number: number, change: Partial<ObservedNode> = {}): ObservedNode {
-  const status = { ...following(1, 1), node: { slot: number - 1 } };
+export function observedNode(number: number, change: Partial<ObservedNode> = {}): ObservedNode {
+  const status = { ...followerStatus(1, 1), node: { slot: number - 1 } };
   return {
     number,
-    url: urlOf(number),
+    url: nodeUrl(number),
     process: "runs",
     status,
     trouble: null,
@@ -16,8 +16,8 @@ export function nodeSight(number: number, change: Partial<ObservedNode> = {}): O
   };
 }
 
-export function following(leader: number, term: number): NonNullable<ObservedNode["status"]> {
-  const known = { endpoint: urlOf(leader), mandate: term };
+export function followerStatus(leader: number, term: number): NonNullable<ObservedNode["status"]> {
+  const known = { endpoint: nodeUrl(leader), mandate: term };
   return {
     node: { slot: null },
     role: "follower",
@@ -28,13 +28,13 @@ export function following(leader: number, term: number): NonNullable<ObservedNod
   };
 }
 
-export function leading(number: number, term: number): NonNullable<ObservedNode["status"]> {
-  return { ...following(number, term), node: { slot: number - 1 }, role: "leader" };
+export function leaderStatus(number: number, term: number): NonNullable<ObservedNode["status"]> {
+  return { ...followerStatus(number, term), node: { slot: number - 1 }, role: "leader" };
 }
 
 /** node1 leads two others in term 1. */
-export const wellObservation: Observation = {
-  nodes: [nodeSight(1, { status: leading(1, 1) }), nodeSight(2), nodeSight(3)],
+export const healthyObservation: Observation = {
+  nodes: [observedNode(1, { status: leaderStatus(1, 1) }), observedNode(2), observedNode(3)],
   head: 7,
 };
 

@@ -3,20 +3,20 @@ import type { FaultInjector } from "../../../../scripts/lab/faultInjector.ts";
 import type { Target } from "../../../../scripts/lab/faults/action.ts";
 import { executeFault } from "../../../../scripts/lab/faults/executeFault.ts";
 import type { EnvironmentFaultRequest } from "../../../../scripts/local/control/messages.ts";
-import { wellObservation } from "./observations.ts";
+import { healthyObservation } from "./observations.ts";
 
 async function cut(targets: readonly Target[], from?: readonly Target[], oneWay = false) {
-  const pulled: EnvironmentFaultRequest[] = [];
+  const applied: EnvironmentFaultRequest[] = [];
   const cluster = {
     applyFault(request: EnvironmentFaultRequest) {
-      pulled.push(request);
+      applied.push(request);
       return Promise.resolve();
     },
   } as Partial<FaultInjector> as FaultInjector;
   const act = { kind: "partition", oneWay, from } as const;
-  const scene = { cluster, before: wellObservation, log: () => undefined };
-  const expected = await executeFault({ kind: "lever", act, targets }, scene);
-  return { pulled, expected };
+  const context = { cluster, before: healthyObservation, log: () => undefined };
+  const expected = await executeFault({ kind: "lever", act, targets }, context);
+  return { pulled: applied, expected };
 }
 
 test("a partition leaves nodes on both sides", async () => {
@@ -33,6 +33,6 @@ test.each([
   { targets: ["all"] as const, from: undefined },
   { targets: [1, 2, 3], from: undefined },
   { targets: [1], from: [1] },
-])("a partition of $targets from $from cuts no link, and is refused", async (asked) => {
-  await expect(cut(asked.targets, asked.from)).rejects.toThrow(/nothing to cut/);
+])("a partition of $targets from $from cuts no link, and is refused", async (row) => {
+  await expect(cut(row.targets, row.from)).rejects.toThrow(/nothing to cut/);
 });

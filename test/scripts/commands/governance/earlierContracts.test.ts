@@ -55,50 +55,57 @@ beforeAll(async () => {
     await outbox.settled(patienceMs);
   }
   [governance, jobBook] = [votes.address, createdBook.address];
-  await act("stake", "200000");
-  await pass(1);
+  await runAsDeveloper("stake", "200000");
+  await advanceTime(1);
 });
 afterAll(() => anvil?.stop());
 
-const act = (...args: readonly string[]) =>
+const runAsDeveloper = (...args: readonly string[]) =>
   main([...args, "--rpc", anvil.url, "--governance", governance, "--unlocked", developer, "--yes"]);
-async function pass(seconds: number): Promise<void> {
+async function advanceTime(seconds: number): Promise<void> {
   await anvil.rpc("evm_increaseTime", [seconds]);
   await anvil.rpc("evm_mine");
 }
 
 test("a passed proposal of the legacy governor can be executed a year later", async () => {
-  const { id } = (await act("propose", "SUSPECT_AFTER_MS=3000")).document as { id: string };
-  await pass(pace.votingDelay + 1);
-  await act("vote", id, "for");
-  await pass(365 * days);
-  await act("carry", id);
-  await pass(pace.delay);
-  expect(await act("carry", id)).toMatchObject({ text: "It is done." });
+  const { id } = (await runAsDeveloper("propose", "SUSPECT_AFTER_MS=3000")).document as {
+    id: string;
+  };
+  await advanceTime(pace.votingDelay + 1);
+  await runAsDeveloper("vote", id, "for");
+  await advanceTime(365 * days);
+  await runAsDeveloper("carry", id);
+  await advanceTime(pace.delay);
+  expect(await runAsDeveloper("carry", id)).toMatchObject({ text: "It is done." });
 });
 
 test("a proposal that would break voting is refused before it is sent", async () => {
-  const { governor } = await partsOf();
+  const { governor } = await readAddresses();
   const milliseconds = ["--call", governor, "setVotingPeriod(uint32)", "432000000"];
-  await expect(act("propose", ...milliseconds)).rejects.toThrow("from 43200 to 518400");
+  await expect(runAsDeveloper("propose", ...milliseconds)).rejects.toThrow("from 43200 to 518400");
 });
 
 test("legacy stakes cool down for 21 days, and each unstake restarts the period", async () => {
-  await act("unstake", "100");
-  await expect(act("withdraw")).rejects.toThrow("100 tokens can be withdrawn in 21 days");
-  await pass(21 * days);
+  await runAsDeveloper("unstake", "100");
+  await expect(runAsDeveloper("withdraw")).rejects.toThrow(
+    "100 tokens can be withdrawn in 21 days",
+  );
+  await advanceTime(21 * days);
   const warned = vi.spyOn(process.stderr, "write").mockReturnValue(true);
-  await act("unstake", "1");
+  await runAsDeveloper("unstake", "1");
   expect(warned.mock.calls.join()).toMatch(/now, by `withdraw`: this has them wait 21 days anew/);
   warned.mockRestore();
-  await expect(act("withdraw")).rejects.toThrow("101 tokens can be withdrawn in 21 days");
+  await expect(runAsDeveloper("withdraw")).rejects.toThrow(
+    "101 tokens can be withdrawn in 21 days",
+  );
 });
 
 test("members follow legacy contracts by their old events, and legacy jobs have no fee limit", async () => {
   const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
-  const parts = await partsOf();
-  expect(await isLegacyGovernance({ rpc, parts })).toBe(true);
-  const named = (isEarlier: boolean) => JSON.stringify(toEventSource(parts, "governor", isEarlier));
+  const addresses = await readAddresses();
+  expect(await isLegacyGovernance({ rpc, parts: addresses })).toBe(true);
+  const named = (isEarlier: boolean) =>
+    JSON.stringify(toEventSource(addresses, "governor", isEarlier));
   expect(named(true)).not.toContain("ProposalExtended");
   expect(named(false)).toContain("ProposalExtended");
   expect(await readFeeLimit(rpc, jobBook)).toBeNull();
@@ -123,11 +130,11 @@ test("the legacy job book refunds a shared reward to its creator a day after the
   } as unknown as Market;
   const settle = () => settleJob({ market, account, rpc, book: jobBook }, id);
   await expect(settle()).rejects.toThrow("refunds the creator a day after deadline and review");
-  await pass(days + 700);
+  await advanceTime(days + 700);
   const before = await account.balance();
   expect(await settle()).toEqual({ paid: account.address, outcome: "refunded" });
   expect(await account.balance()).toBeGreaterThan(before + 9n * 10n ** 17n);
 });
 
-const partsOf = () =>
+const readAddresses = () =>
   readGovernanceAddresses(createRpcEndpoint(anvil.url, 0, patienceMs), governance);

@@ -24,11 +24,11 @@ import { patienceMs } from "../../../support/patience.ts";
 
 const ether = 10n ** 18n;
 const days = 86_400;
-const nobody = `0x${"00".repeat(20)}`;
+const zeroAddress = `0x${"00".repeat(20)}`;
 let anvil: Anvil;
 let contract: string;
 let governance: string;
-let parts: GovernanceAddresses;
+let addresses: GovernanceAddresses;
 let other: string;
 
 beforeAll(async () => {
@@ -45,22 +45,22 @@ beforeAll(async () => {
     await outbox.settled(patienceMs);
     governance = address;
   }
-  parts = await readGovernanceAddresses(rpc, governance);
+  addresses = await readGovernanceAddresses(rpc, governance);
   const offer = AbiFunction.fromAbi(membershipAbi, "transferOwnership");
-  const data = AbiFunction.encodeData(offer, [parts.timelock]);
+  const data = AbiFunction.encodeData(offer, [addresses.timelock]);
   await outbox.send("offer the contract", { to: contract, data });
   await outbox.settled(patienceMs);
-  // In the second in which the tokens are made, there were none before: a proposal takes no votes.
-  await pass(1);
+  // A proposal made in the same second as the tokens would have no voting power, so let a second pass.
+  await advanceTime(1);
 });
 afterAll(() => anvil?.stop());
 
-const place = () => ["--rpc", anvil.url, "--governance", governance];
-const look = (...args: readonly string[]) => main([...args, ...place()]);
-const actAs = (account: string, ...args: readonly string[]) =>
-  main([...args, ...place(), "--unlocked", account, "--yes"]);
-const act = (...args: readonly string[]) => actAs(developer, ...args);
-async function pass(seconds: number): Promise<void> {
+const chainArgs = () => ["--rpc", anvil.url, "--governance", governance];
+const runReadOnly = (...args: readonly string[]) => main([...args, ...chainArgs()]);
+const runAs = (account: string, ...args: readonly string[]) =>
+  main([...args, ...chainArgs(), "--unlocked", account, "--yes"]);
+const runAsDeveloper = (...args: readonly string[]) => runAs(developer, ...args);
+async function advanceTime(seconds: number): Promise<void> {
   await anvil.rpc("evm_increaseTime", [seconds]);
   await anvil.rpc("evm_mine");
 }
@@ -68,7 +68,8 @@ async function pass(seconds: number): Promise<void> {
 type Proposed = { readonly id: string };
 
 test("an invalid proposal is refused before it is sent", async () => {
-  const refused = (...args: readonly string[]) => expect(act("propose", ...args)).rejects;
+  const refused = (...args: readonly string[]) =>
+    expect(runAsDeveloper("propose", ...args)).rejects;
   await refused().toThrow("expected NAME=value, or --call");
   await refused("SUSPECT_AFTER=3000").toThrow(
     /no parameter SUSPECT_AFTER: .*SUSPECT_AFTER_MS, REP/,
@@ -78,80 +79,87 @@ test("an invalid proposal is refused before it is sent", async () => {
   await refused("--call", contract, "retire(uint256)").toThrow("takes 1 values, not 0");
   await refused("--call", contract, "retire(uint256)", "one").toThrow("--call: retire(uint256): ");
   await refused("--call", other, "retire(uint256)", "1").toThrow(`no contract at ${other}`);
-  const extension = ["--call", parts.governor, "setLateQuorumVoteExtension(uint48)", "2"];
+  const extension = ["--call", addresses.governor, "setLateQuorumVoteExtension(uint48)", "2"];
   await refused(...extension).toThrow("that changes anything");
-  const slash = ["--call", parts.staking, "slash(address,uint256)", other, "0"];
+  const slash = ["--call", addresses.staking, "slash(address,uint256)", other, "0"];
   await refused(...slash).toThrow("would fail: the contract refused: NoAmount()");
 });
 
 test("an account with too little stake is told the required amount, and pays nothing", async () => {
-  await expect(actAs(other, "stake", "1")).rejects.toThrow("has 0 tokens to stake");
-  await expect(act("propose", "REPUTATION_FIRST=1")).rejects.toThrow("stake 1,000 tokens first");
-  await expect(act("unstake", "1")).rejects.toThrow("has staked 0 tokens");
-  await expect(act("withdraw")).rejects.toThrow("has nothing to withdraw");
-  await expect(act("claim")).rejects.toThrow("has no reward to claim");
+  await expect(runAs(other, "stake", "1")).rejects.toThrow("has 0 tokens to stake");
+  await expect(runAsDeveloper("propose", "REPUTATION_FIRST=1")).rejects.toThrow(
+    "stake 1,000 tokens first",
+  );
+  await expect(runAsDeveloper("unstake", "1")).rejects.toThrow("has staked 0 tokens");
+  await expect(runAsDeveloper("withdraw")).rejects.toThrow("has nothing to withdraw");
+  await expect(runAsDeveloper("claim")).rejects.toThrow("has no reward to claim");
 });
 
 test("governance takes ownership of the contract through a --call proposal", async () => {
-  await act("stake", "200000");
-  await pass(1);
+  await runAsDeveloper("stake", "200000");
+  await advanceTime(1);
   // Typical mistakes: days in milliseconds or as a plain number, a percentage in hundredths, ten times all tokens.
-  for (const [whose, signature, value, least, most] of [
-    [parts.governor, "setVotingPeriod(uint32)", "432000000", days, 6 * days],
-    [parts.governor, "setVotingPeriod(uint32)", "5", days, 6 * days],
-    [parts.governor, "setVotingDelay(uint48)", "86400000", 0, 2 * days],
-    [parts.governor, "updateQuorumNumerator(uint256)", "200", 1, 50],
-    [parts.governor, "setProposalThreshold(uint256)", `${10n ** 25n}`, 0, 100_000n * ether],
-    [parts.timelock, "updateDelay(uint256)", "172800000", 0, 3 * days],
+  for (const [target, signature, value, min, max] of [
+    [addresses.governor, "setVotingPeriod(uint32)", "432000000", days, 6 * days],
+    [addresses.governor, "setVotingPeriod(uint32)", "5", days, 6 * days],
+    [addresses.governor, "setVotingDelay(uint48)", "86400000", 0, 2 * days],
+    [addresses.governor, "updateQuorumNumerator(uint256)", "200", 1, 50],
+    [addresses.governor, "setProposalThreshold(uint256)", `${10n ** 25n}`, 0, 100_000n * ether],
+    [addresses.timelock, "updateDelay(uint256)", "172800000", 0, 3 * days],
   ] as const) {
-    await expect(act("propose", "--call", whose, signature, value)).rejects.toThrow(
-      `${value}: expected a value from ${least} to ${most}`,
+    await expect(runAsDeveloper("propose", "--call", target, signature, value)).rejects.toThrow(
+      `${value}: expected a value from ${min} to ${max}`,
     );
   }
   // Only the owner can mint, so the second call needs the first.
   const minting = ["--call", contract, "mintNodeAccess(address,string)", other, "node1"];
   const accepting = ["--call", contract, "acceptOwnership()", ...minting];
-  const { document, text } = await act("propose", ...accepting, "--why", "It is ours");
+  const { document, text } = await runAsDeveloper("propose", ...accepting, "--why", "It is ours");
   const { id } = document as Proposed;
-  const begun = `vote ${id} for --rpc ${anvil.url} --governance ${governance} --unlocked ${developer}`;
-  expect(text).toContain(begun);
+  const voteCommand = `vote ${id} for --rpc ${anvil.url} --governance ${governance} --unlocked ${developer}`;
+  expect(text).toContain(voteCommand);
   expect(text).toMatch(/begins in 24 hours, and ends in 6 days/);
-  await expect(act("propose", ...accepting, "--why", "It is ours")).rejects.toThrow(
+  await expect(runAsDeveloper("propose", ...accepting, "--why", "It is ours")).rejects.toThrow(
     `proposed already, as ${id}`,
   );
 
-  const beginning = id.slice(0, 8);
-  await expect(act("vote", id, "for")).rejects.toThrow("the vote begins in 24 hours");
-  await pass(pace.votingDelay + 1);
-  await expect(act("carry", beginning)).rejects.toThrow(/the proposal is open, .* ends in 5 days/);
-  await expect(actAs(other, "vote", beginning, "for")).rejects.toThrow(
-    "had no stake when the vote",
+  const idPrefix = id.slice(0, 8);
+  await expect(runAsDeveloper("vote", id, "for")).rejects.toThrow("the vote begins in 24 hours");
+  await advanceTime(pace.votingDelay + 1);
+  await expect(runAsDeveloper("carry", idPrefix)).rejects.toThrow(
+    /the proposal is open, .* ends in 5 days/,
   );
-  expect(await act("vote", `${beginning}…`, "for")).toMatchObject({ exitCode: 0 });
-  await expect(act("vote", id, "against")).rejects.toThrow("has voted on it already");
-  await expect(act("vote", "99", "for")).rejects.toThrow("there is no proposal 99");
-  await pass(pace.votingPeriod);
-  await expect(actAs(other, "vote", id, "for")).rejects.toThrow("the vote has ended");
+  await expect(runAs(other, "vote", idPrefix, "for")).rejects.toThrow("had no stake when the vote");
+  expect(await runAsDeveloper("vote", `${idPrefix}…`, "for")).toMatchObject({ exitCode: 0 });
+  await expect(runAsDeveloper("vote", id, "against")).rejects.toThrow("has voted on it already");
+  await expect(runAsDeveloper("vote", "99", "for")).rejects.toThrow("there is no proposal 99");
+  await advanceTime(pace.votingPeriod);
+  await expect(runAs(other, "vote", id, "for")).rejects.toThrow("the vote has ended");
 
-  expect((await act("carry", beginning)).text).toContain("by the same command");
-  const shown = await look("show", beginning);
-  expect(shown.document).toMatchObject({
+  expect((await runAsDeveloper("carry", idPrefix)).text).toContain("by the same command");
+  const details = await runReadOnly("show", idPrefix);
+  expect(details.document).toMatchObject({
     id,
     phase: "queued",
     description: "It is ours",
     quorum: 100_000n * ether,
     votes: { for: 200_000n * ether, against: 0n },
   });
-  expect(shown.text).toContain(`${contract} acceptOwnership()`);
-  expect(shown.text).toMatch(/mintNodeAccess\(0x\w{40}, node1\)/);
-  await expect(act("carry", id)).rejects.toThrow("it is queued, and can be done in 2 days");
-  await pass(pace.delay);
-  expect(await act("carry", beginning)).toMatchObject({ exitCode: 0, text: "It is done." });
+  expect(details.text).toContain(`${contract} acceptOwnership()`);
+  expect(details.text).toMatch(/mintNodeAccess\(0x\w{40}, node1\)/);
+  await expect(runAsDeveloper("carry", id)).rejects.toThrow(
+    "it is queued, and can be done in 2 days",
+  );
+  await advanceTime(pace.delay);
+  expect(await runAsDeveloper("carry", idPrefix)).toMatchObject({
+    exitCode: 0,
+    text: "It is done.",
+  });
   const owner = AbiFunction.fromAbi(membershipAbi, "owner");
-  const asked = { to: contract, data: AbiFunction.encodeData(owner) };
-  const answer = await anvil.rpc<`0x${string}`>("eth_call", [asked, "latest"]);
-  expect(AbiFunction.decodeResult(owner, answer).toLowerCase()).toBe(parts.timelock);
-  expect((await look("list")).document).toMatchObject({
+  const callRequest = { to: contract, data: AbiFunction.encodeData(owner) };
+  const response = await anvil.rpc<`0x${string}`>("eth_call", [callRequest, "latest"]);
+  expect(AbiFunction.decodeResult(owner, response).toLowerCase()).toBe(addresses.timelock);
+  expect((await runReadOnly("list")).document).toMatchObject({
     proposals: [{ id, phase: "executed" }],
     staked: 200_000n * ether,
     supply: 1_000_000n * ether,
@@ -159,37 +167,40 @@ test("governance takes ownership of the contract through a --call proposal", asy
 });
 
 test("a ballot is signed by the voter, and can be submitted by anybody", async () => {
-  const { id } = (await act("propose", "REPUTATION_FIRST=400")).document as Proposed;
-  await pass(pace.votingDelay + 1);
-  await expect(actAs(other, "vote", id, "for", "--sign")).rejects.toThrow("had no stake when");
+  const { id } = (await runAsDeveloper("propose", "REPUTATION_FIRST=400")).document as Proposed;
+  await advanceTime(pace.votingDelay + 1);
+  await expect(runAs(other, "vote", id, "for", "--sign")).rejects.toThrow("had no stake when");
   const before = await anvil.rpc("eth_getTransactionCount", [developer, "latest"]);
-  const signed = await act("vote", id, "for", "--sign");
+  const signed = await runAsDeveloper("vote", id, "for", "--sign");
   const file = join(temporaryFolder(), "ballot.json");
   await writeFile(file, signed.text ?? "");
-  expect((await look("show", id)).document).toMatchObject({ votes: { for: 0n } });
-  expect(await actAs(other, "cast", file)).toMatchObject({ exitCode: 0 });
+  expect((await runReadOnly("show", id)).document).toMatchObject({ votes: { for: 0n } });
+  expect(await runAs(other, "cast", file)).toMatchObject({ exitCode: 0 });
   expect(await anvil.rpc("eth_getTransactionCount", [developer, "latest"])).toBe(before);
-  expect((await look("show", id)).document).toMatchObject({ votes: { for: 200_000n * ether } });
-  await expect(actAs(other, "cast", file)).rejects.toThrow(`${developer} has voted on it already`);
+  expect((await runReadOnly("show", id)).document).toMatchObject({
+    votes: { for: 200_000n * ether },
+  });
+  await expect(runAs(other, "cast", file)).rejects.toThrow(`${developer} has voted on it already`);
 });
 
 test("an invalid ballot is reported with the reason", async () => {
   const file = join(temporaryFolder(), "ballot.json");
-  const propose = async (what: string) => ((await act("propose", what)).document as Proposed).id;
+  const propose = async (what: string) =>
+    ((await runAsDeveloper("propose", what)).document as Proposed).id;
   const [one, two] = [await propose("REPUTATION_FIRST=401"), await propose("REPUTATION_FIRST=402")];
-  await pass(pace.votingDelay + 1);
-  const told = vi.spyOn(process.stderr, "write").mockReturnValue(true);
-  const first = (await act("vote", one, "for", "--sign")).document as object;
-  expect(told.mock.calls.join()).toMatch(
+  await advanceTime(pace.votingDelay + 1);
+  const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  const first = (await runAsDeveloper("vote", one, "for", "--sign")).document as object;
+  expect(stderr.mock.calls.join()).toMatch(
     /^It is void once another ballot of 0x\w+ was brought.*\n$/,
   );
-  told.mockRestore();
-  const second = (await act("vote", two, "for", "--sign")).document as object;
-  const cast = async (its: object) => {
-    await writeFile(file, JSON.stringify(its));
-    return await actAs(other, "cast", file);
+  stderr.mockRestore();
+  const second = (await runAsDeveloper("vote", two, "for", "--sign")).document as object;
+  const cast = async (fields: object) => {
+    await writeFile(file, JSON.stringify(fields));
+    return await runAs(other, "cast", file);
   };
-  const refused = (its: object) => expect(cast({ ...first, ...its })).rejects;
+  const refused = (fields: object) => expect(cast({ ...first, ...fields })).rejects;
   for (const altered of [
     { side: "against" },
     { proposal: two },
@@ -203,29 +214,31 @@ test("an invalid ballot is reported with the reason", async () => {
   await refused({ proposal: "9".repeat(78) }).toThrow(
     /ballot.json: proposal: expected at most 256/,
   );
-  const { governor } = parts;
-  const its = { proposal: "99", side: "for", voter: developer, nonce: "1" } as const;
-  const typed = ballotToSign({ chainId: 31_337, governor }, its);
+  const { governor } = addresses;
+  const fields = { proposal: "99", side: "for", voter: developer, nonce: "1" } as const;
+  const typed = ballotToSign({ chainId: 31_337, governor }, fields);
   const signature = await anvil.rpc("eth_signTypedData_v4", [developer, typed]);
-  await refused({ ...its, signature }).toThrow(/ballot.json is for the proposal 99: expected one/);
+  await refused({ ...fields, signature }).toThrow(
+    /ballot.json is for the proposal 99: expected one/,
+  );
   await refused({ chainId: 1 }).toThrow(/on chain 1: expected .* on chain 31337/);
 
   // As a hardware wallet signs and PowerShell saves.
   const saved = JSON.stringify(first).replace(/1([bc])"}$/, (_, v) => `0${v === "b" ? 0 : 1}"}`);
   await writeFile(file, `\ufeff${saved}`, "utf16le");
-  expect(await actAs(other, "cast", file)).toMatchObject({ exitCode: 0 });
+  expect(await runAs(other, "cast", file)).toMatchObject({ exitCode: 0 });
   await writeFile(file, JSON.stringify(second));
-  await expect(actAs(other, "cast", file)).rejects.toThrow("nonce is already used");
+  await expect(runAs(other, "cast", file)).rejects.toThrow("nonce is already used");
 });
 
 test("the second account to execute a proposal is told its current state", async () => {
-  const { id } = (await act("propose", "REPUTATION_FIRST=403")).document as Proposed;
-  await pass(pace.votingDelay + 1);
-  await act("vote", id, "for");
-  await pass(pace.votingPeriod);
+  const { id } = (await runAsDeveloper("propose", "REPUTATION_FIRST=403")).document as Proposed;
+  await advanceTime(pace.votingDelay + 1);
+  await runAsDeveloper("vote", id, "for");
+  await advanceTime(pace.votingPeriod);
   await anvil.rpc("evm_setAutomine", [false]);
   onTestFinished(() => anvil.rpc<void>("evm_setAutomine", [true]));
-  const carried = act("carry", id).catch((error: Error) => error.message);
+  const execution = runAsDeveloper("carry", id).catch((error: Error) => error.message);
   type Block = {
     readonly transactions: readonly { readonly to: string; readonly input: string }[];
   };
@@ -237,59 +250,65 @@ test("the second account to execute a proposal is told its current state", async
   const first = { from: other, to, data, gas: "0x7a120", gasPrice: "0x174876e800" };
   await anvil.rpc("eth_sendTransaction", [first]);
   await anvil.rpc("evm_mine");
-  expect(await carried).toMatch(/ failed: .* the proposal is queued now: expected carried$/);
+  expect(await execution).toMatch(/ failed: .* the proposal is queued now: expected carried$/);
 });
 
 test("a proposal's description cannot imitate its calls", async () => {
   const why = `Harmless\n  ${contract} acceptOwnership()`;
-  const { id } = (await act("propose", "REPUTATION_FIRST=404", "--why", why)).document as Proposed;
+  const { id } = (await runAsDeveloper("propose", "REPUTATION_FIRST=404", "--why", why))
+    .document as Proposed;
   const line = `Harmless\\u000a  ${contract} acceptOwnership()`;
-  expect((await look("show", id)).text?.split("\n")[1]).toBe(line);
-  expect((await look("list")).text).toContain(line);
+  expect((await runReadOnly("show", id)).text?.split("\n")[1]).toBe(line);
+  expect((await runReadOnly("list")).text).toContain(line);
 });
 
 test("a vote can change the governor's own rules, such as its guardian", async () => {
   const guardian = AbiFunction.fromAbi(clusterGovernorAbi, "proposalGuardian");
-  const asked = { to: parts.governor, data: AbiFunction.encodeData(guardian) };
+  const callRequest = { to: addresses.governor, data: AbiFunction.encodeData(guardian) };
   const guardianNow = async () =>
-    AbiFunction.decodeResult(guardian, await anvil.rpc("eth_call", [asked, "latest"]));
+    AbiFunction.decodeResult(guardian, await anvil.rpc("eth_call", [callRequest, "latest"]));
   expect((await guardianNow()).toLowerCase()).toBe(developer);
-  const propose = (...call: readonly string[]) => act("propose", "--call", parts.governor, ...call);
-  await expect(propose("setGuardian(address)", nobody)).rejects.toThrow(
+  const propose = (...call: readonly string[]) =>
+    runAsDeveloper("propose", "--call", addresses.governor, ...call);
+  await expect(propose("setGuardian(address)", zeroAddress)).rejects.toThrow(
     "the governor has no function 0x",
   );
   await expect(propose("votingPeriod()")).rejects.toThrow("that changes anything");
-  const { id } = (await propose("setProposalGuardian(address)", nobody)).document as Proposed;
-  await pass(pace.votingDelay + 1);
-  await act("vote", id, "for");
-  await pass(pace.votingPeriod);
-  await act("carry", id);
-  await pass(pace.delay);
-  expect(await act("carry", id)).toMatchObject({ text: "It is done." });
-  expect(await guardianNow()).toBe(nobody);
+  const { id } = (await propose("setProposalGuardian(address)", zeroAddress)).document as Proposed;
+  await advanceTime(pace.votingDelay + 1);
+  await runAsDeveloper("vote", id, "for");
+  await advanceTime(pace.votingPeriod);
+  await runAsDeveloper("carry", id);
+  await advanceTime(pace.delay);
+  expect(await runAsDeveloper("carry", id)).toMatchObject({ text: "It is done." });
+  expect(await guardianNow()).toBe(zeroAddress);
 });
 
 test("a stake's reward is claimed, and the stake withdrawn after its cool-down", async () => {
-  const paid = { from: other, to: parts.staking, value: "0xde0b6b3a7640000" };
+  const paid = { from: other, to: addresses.staking, value: "0xde0b6b3a7640000" };
   const hash = await anvil.rpc("eth_sendTransaction", [paid]);
-  // anvil answers before it mines, and the days must pass after that.
+  // anvil responds before it mines, and time must advance only after that.
   await vi.waitUntil(() => anvil.rpc("eth_getTransactionReceipt", [hash]), patienceMs);
-  await pass(14 * days);
-  expect((await look("show", developer)).document).toMatchObject({ rewardWei: ether });
-  expect(await actAs(other, "claim", developer)).toMatchObject({ exitCode: 0 });
-  expect(await act("unstake", "50000")).toMatchObject({ exitCode: 0 });
-  await expect(act("withdraw")).rejects.toThrow("50,000 tokens can be withdrawn in 56 days");
-  await pass(11 * days);
+  await advanceTime(14 * days);
+  expect((await runReadOnly("show", developer)).document).toMatchObject({ rewardWei: ether });
+  expect(await runAs(other, "claim", developer)).toMatchObject({ exitCode: 0 });
+  expect(await runAsDeveloper("unstake", "50000")).toMatchObject({ exitCode: 0 });
+  await expect(runAsDeveloper("withdraw")).rejects.toThrow(
+    "50,000 tokens can be withdrawn in 56 days",
+  );
+  await advanceTime(11 * days);
   const warned = vi.spyOn(process.stderr, "write").mockReturnValue(true);
-  await act("unstake", "1");
+  await runAsDeveloper("unstake", "1");
   expect(warned.mock.calls.join()).toMatch(
     /50,000 tokens .* in 45 days: this has them wait 56 days/,
   );
   warned.mockRestore();
-  await expect(act("withdraw")).rejects.toThrow("50,001 tokens can be withdrawn in 56 days");
-  await pass(56 * days);
-  expect(await act("withdraw")).toMatchObject({ exitCode: 0 });
-  expect((await look("show", developer)).document).toMatchObject({
+  await expect(runAsDeveloper("withdraw")).rejects.toThrow(
+    "50,001 tokens can be withdrawn in 56 days",
+  );
+  await advanceTime(56 * days);
+  expect(await runAsDeveloper("withdraw")).toMatchObject({ exitCode: 0 });
+  expect((await runReadOnly("show", developer)).document).toMatchObject({
     balance: 850_001n * ether,
     staked: 149_999n * ether,
     cooling: 0n,
@@ -302,25 +321,27 @@ test("`carry --wait` queues and executes a passed proposal, and reports a defeat
   const [, { data, address }] = governanceCreations(contract, developer, quick);
   await outbox.send("create it", { to: factory, data });
   await outbox.settled(patienceMs);
-  const there = ["--rpc", anvil.url, "--governance", address, "--unlocked", developer, "--yes"];
-  const actThere = (...args: readonly string[]) => main([...args, ...there]);
-  await actThere("stake", "200000");
-  await pass(1);
+  const quickArgs = ["--rpc", anvil.url, "--governance", address, "--unlocked", developer, "--yes"];
+  const runOnQuickGovernor = (...args: readonly string[]) => main([...args, ...quickArgs]);
+  await runOnQuickGovernor("stake", "200000");
+  await advanceTime(1);
   const propose = async (value: string) =>
-    ((await actThere("propose", value)).document as Proposed).id;
+    ((await runOnQuickGovernor("propose", value)).document as Proposed).id;
   const [id, unwanted] = [
     await propose("REPUTATION_FIRST=400"),
     await propose("REPUTATION_FIRST=1"),
   ];
-  await pass(2);
-  await actThere("vote", id, "for");
+  await advanceTime(2);
+  await runOnQuickGovernor("vote", id, "for");
   const done = { exitCode: 0, document: { id }, text: "It is done." };
-  expect(await actThere("carry", id, "--wait")).toEqual(done);
+  expect(await runOnQuickGovernor("carry", id, "--wait")).toEqual(done);
   const { document } = await main(["list", "--rpc", anvil.url, "--governance", address]);
   const { parameters } = document as { readonly parameters: readonly object[] };
   expect(parameters).toContainEqual(
     expect.objectContaining({ name: "REPUTATION_FIRST", value: 400n }),
   );
-  expect(await actThere("carry", id, "--wait")).toEqual(done);
-  await expect(actThere("carry", unwanted, "--wait")).rejects.toThrow("the proposal is defeated");
+  expect(await runOnQuickGovernor("carry", id, "--wait")).toEqual(done);
+  await expect(runOnQuickGovernor("carry", unwanted, "--wait")).rejects.toThrow(
+    "the proposal is defeated",
+  );
 });

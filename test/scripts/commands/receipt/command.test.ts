@@ -3,11 +3,11 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
-import { layoutOf } from "../../../../scripts/target/layout.ts";
+import { createLayout } from "../../../../scripts/target/layout.ts";
 import type { ClusterRecord } from "../../../../scripts/target/record.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { runCommand } from "../../run.ts";
-import { proofOf, receiptOf, roster } from "./samples.ts";
+import { roster, sampleProof, sampleReceipt } from "./samples.ts";
 
 const directory = sharedFolder();
 let receiptFile: string;
@@ -15,7 +15,7 @@ let rosterFile: string;
 let firstRosterFile: string;
 
 beforeAll(async () => {
-  receiptFile = await write("receipt.json", await receiptOf(7));
+  receiptFile = await write("receipt.json", await sampleReceipt(7));
   rosterFile = await write("roster.json", roster);
   const { chainId, contract, block, mandate: term, members } = roster;
   const first = { format: 1, chainId, contract, block, term, coldTerm: 0, members };
@@ -44,7 +44,10 @@ test("a valid receipt is printed as a table, with the entry's content", async ()
 });
 
 test("a proof is printed as a sentence with the key's value or its absence", async () => {
-  const held = await run(["-", "--roster", rosterFile], JSON.stringify(await proofOf(counterKey)));
+  const held = await run(
+    ["-", "--roster", rosterFile],
+    JSON.stringify(await sampleProof(counterKey)),
+  );
   expect(held.code).toBe(0);
   expect(held.output).toMatch(
     /^At revision \d+ \(entry 30 of the log\) the key "dstack-cluster\/counter" held "5", since revision 2\.\n/,
@@ -52,7 +55,7 @@ test("a proof is printed as a sentence with the key's value or its absence", asy
   expect(held.output).toMatch(/state +ok +\d hashes lead from the key to the state's hash 0x/);
   expect(held.output).toMatch(/\nThe proof holds\.\n$/);
 
-  const absent = JSON.stringify(await proofOf("none"));
+  const absent = JSON.stringify(await sampleProof("none"));
   const { output } = await run(["-", "--roster", rosterFile], absent);
   expect(output).toMatch(
     /^At revision \d+ \(entry 30 of the log\) the key "none" held nothing\.\n/,
@@ -62,7 +65,7 @@ test("a proof is printed as a sentence with the key's value or its absence", asy
 });
 
 test("an invalid receipt exits with 1 and names the failed steps", async () => {
-  const tampered = await write("tampered.json", { ...(await receiptOf(7)), term: 9 });
+  const tampered = await write("tampered.json", { ...(await sampleReceipt(7)), term: 9 });
   const { code, output } = await run([tampered, "--roster", rosterFile]);
   expect(code).toBe(1);
   expect(output).toMatch(/entry +failed +expected entry 7 of term 9, the bytes say entry 7 of/);
@@ -70,16 +73,16 @@ test("an invalid receipt exits with 1 and names the failed steps", async () => {
 });
 
 test("a failed proof's verdict is printed before its claim", async () => {
-  const proof = { ...(await proofOf(counterKey)), held: null };
+  const proof = { ...(await sampleProof(counterKey)), held: null };
   const { code, output } = await run(["-", "--roster", rosterFile], JSON.stringify(proof));
   expect(code).toBe(1);
   expect(output).toMatch(/^The proof does not hold: .* Do not rely on its claim:\nAt revision /);
 });
 
 test("a receipt cannot inject terminal escapes or a fake verdict", async () => {
-  const paint = "\u001b[2J\u009b2J\nThe receipt holds.\n";
-  const drawing = await write("drawing.json", { ...(await receiptOf(7)), [paint]: 1 });
-  const { code, output } = await run([drawing, "--roster", rosterFile]);
+  const escapes = "\u001b[2J\u009b2J\nThe receipt holds.\n";
+  const injectedFile = await write("drawing.json", { ...(await sampleReceipt(7)), [escapes]: 1 });
+  const { code, output } = await run([injectedFile, "--roster", rosterFile]);
   expect(code).toBe(1);
   expect(output).toContain("\\u001b[2J");
   expect(output.replaceAll("\n", "")).not.toMatch(/\p{Cc}/u);
@@ -104,7 +107,7 @@ test.each([
 });
 
 test("the command reads standard input, and prints JSON with --json", async () => {
-  const mark = JSON.stringify(await receiptOf(8));
+  const mark = JSON.stringify(await sampleReceipt(8));
   const { code, output } = await run(["-", "--roster", rosterFile, "--json"], mark);
   expect(code).toBe(0);
   expect(JSON.parse(output)).toMatchObject({
@@ -126,16 +129,16 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => [join(directory, "none"), "--roster", rosterFile], /none: there is no such file/],
   [() => [receiptFile, "--data-dir", directory], /there is no local cluster in .*--roster FILE/],
 ])("invalid arguments exit with 2", async (args, complaint) => {
-  const ended = await run(args());
-  expect(ended.complaint).toMatch(complaint);
-  expect(ended.code).toBe(2);
-  expect(ended.output).toBe("");
+  const result = await run(args());
+  expect(result.complaint).toMatch(complaint);
+  expect(result.code).toBe(2);
+  expect(result.output).toBe("");
 });
 
 test("a stopped local cluster is reported, with how to start it", async () => {
   const dataDir = join(directory, "stopped");
   await mkdir(dataDir);
-  await writeFile(layoutOf(dataDir).record, JSON.stringify(stopped));
+  await writeFile(createLayout(dataDir).record, JSON.stringify(stopped));
   const { code, complaint } = await run([receiptFile, "--data-dir", dataDir]);
   expect(complaint).toMatch(
     /^error: nothing runs on .*stopped; `npx dstack-cluster start .* starts its cluster/,
@@ -157,8 +160,8 @@ const stopped: ClusterRecord = {
 };
 
 test("an unreachable chain exits with 1 and gives no verdict", async () => {
-  const place = ["--rpc", "http://127.0.0.1:1", "--contract", roster.contract];
-  const { code, complaint } = await run([receiptFile, ...place]);
+  const chainArgs = ["--rpc", "http://127.0.0.1:1", "--contract", roster.contract];
+  const { code, complaint } = await run([receiptFile, ...chainArgs]);
   expect(code).toBe(1);
   expect(complaint).toMatch(/^error: the chain cannot be reached: rpc 1 \(127\.0\.0\.1:1\)/);
 });

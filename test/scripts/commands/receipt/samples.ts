@@ -41,7 +41,7 @@ export const roster = {
   })),
 } as const satisfies SavedRoster;
 
-export async function receiptOf(
+export async function sampleReceipt(
   index: number,
   signers: readonly number[] = [0, 1, 5],
   { contractVersion = 2, beginnings = [genesis], name = genesis } = {},
@@ -50,7 +50,7 @@ export async function receiptOf(
   const certificate = await certificateBy(signers, checkpoint, contractVersion);
   const view = { beginnings };
   const replica = replicaIn({ entries, certificate, roster: rosterIn(slots), view });
-  return createReceipts(() => replica, certificatesOf(replica, contractVersion)).of(index);
+  return createReceipts(() => replica, createTestCertificates(replica, contractVersion)).of(index);
 }
 
 /** A state in which the counter is 5, and which remembers ten orders. */
@@ -62,15 +62,18 @@ for (let index = 1; index <= 10; index += 1) {
 }
 const stateHash = hash(Buffer.from(finish(state.hash()), "latin1").toString("hex"));
 
-export async function proofOf(key: string, signers: readonly number[] = [0, 1, 5]): Promise<Proof> {
+export async function sampleProof(
+  key: string,
+  signers: readonly number[] = [0, 1, 5],
+): Promise<Proof> {
   const certificate = await certificateBy(signers, { ...checkpointOf(entries, 30), stateHash });
   const replica = replicaIn({ entries, certificate, roster: rosterIn(slots) });
   const proven = state.prove(toBytes(key));
   if (proven === null) throw new Error("the state was hashed");
-  return toProofJson({ ...proven, certified: certificatesOf(replica).format(certificate) });
+  return toProofJson({ ...proven, certified: createTestCertificates(replica).format(certificate) });
 }
 
-function certificatesOf(replica: Replica, contractVersion = 2) {
+function createTestCertificates(replica: Replica, contractVersion = 2) {
   const recoverCheckpointSigner = createCheckpointSignerRecoverer({ ...cluster, contractVersion });
   return createCertificates({ replica: () => replica, recoverCheckpointSigner, cluster });
 }

@@ -7,7 +7,7 @@ import { buildTemplate } from "../../../../scripts/operations/release/appCompose
 import { computeComposeHash } from "../../../../scripts/operations/release/composeHash.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { runCommand } from "../../run.ts";
-import { digest, releaseOf } from "./samples.ts";
+import { digest, sampleRelease } from "./samples.ts";
 
 const RPC_URLS = "RPC_URLS=https://eth.example/v2/{key},https://other.example";
 const CONTRACT_ADDRESS = `CONTRACT_ADDRESS=0x${"5f".repeat(20)}`;
@@ -18,7 +18,7 @@ const written = join(folder, "app-compose.json");
 beforeAll(async () => {
   const composeFile = await readFile("compose/dstack.yaml", "utf8");
   const template = Buffer.from(buildTemplate(composeFile, `x/y@${digest}`));
-  const recorded = { ...releaseOf("1.0.0"), templateHash: computeComposeHash(template) };
+  const recorded = { ...sampleRelease("1.0.0"), templateHash: computeComposeHash(template) };
   await mkdir(join(folder, "releases/1.0.0"), { recursive: true });
   await writeFile(join(folder, recorded.template), template);
   const changed = { ...recorded, version: "1.1.0", templateHash: "00".repeat(32) };
@@ -26,8 +26,8 @@ beforeAll(async () => {
 });
 
 function run(...args: readonly string[]) {
-  const places = ["--record", join(folder, "releases.json"), "--output", written];
-  return runCommand(["app-compose", ...places, ...args]);
+  const pathArgs = ["--record", join(folder, "releases.json"), "--output", written];
+  return runCommand(["app-compose", ...pathArgs, ...args]);
 }
 
 test("app-compose writes a cluster's file, and prints its hash", async () => {
@@ -72,8 +72,8 @@ test.each<readonly [args: readonly string[], code: number, expected: RegExp]>([
   [["--release", "1.1.0", RPC_URLS, CONTRACT_ADDRESS], 1, /is not what was released: expected 00/],
   [[...release, RPC_URLS, CONTRACT_ADDRESS, "OTHER=a"], 1, /compose file has no OTHER/],
 ])("invalid arguments write nothing", async (args, code, expected) => {
-  const ended = await run(...args);
-  expect(ended.complaint).toMatch(expected);
-  expect(ended).toMatchObject({ code, output: "" });
+  const result = await run(...args);
+  expect(result.complaint).toMatch(expected);
+  expect(result).toMatchObject({ code, output: "" });
   await expect(stat(written)).rejects.toThrow(/ENOENT/);
 });

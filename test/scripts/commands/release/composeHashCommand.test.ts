@@ -15,13 +15,13 @@ const nobody = `0x${"11".repeat(20)}`;
 
 const directory = sharedFolder();
 let file: string;
-let openFile: string;
+let unpinnedFile: string;
 let anvil: Anvil;
 let contract: string;
 
 beforeAll(async () => {
   file = await write("app-compose.json", content);
-  openFile = await write("open.json", content.replace("@sha256:", ":"));
+  unpinnedFile = await write("open.json", content.replace("@sha256:", ":"));
   anvil = await startAnvil();
   const deployed = await deployMembership(anvil, {
     kmsRoot: `0x${"22".repeat(20)}`,
@@ -74,10 +74,10 @@ test("the output is only the hash, for a file and for standard input", async () 
 });
 
 test("an unpinned file causes a warning, and a failure with --strict", async () => {
-  const warned = await run([openFile]);
+  const warned = await run([unpinnedFile]);
   expect(warned).toMatchObject({ code: 0, output: expect.stringMatching(/^[0-9a-f]{64}\n$/) });
   expect(warned.complaint).toMatch(/^warning: .*open\.json: line 3 names an image without digest/);
-  expect(await run([openFile, "--strict"])).toEqual({ ...warned, code: 1 });
+  expect(await run([unpinnedFile, "--strict"])).toEqual({ ...warned, code: 1 });
 });
 
 test("the owner can add and remove a hash, and the result is read back from the contract", async () => {
@@ -100,13 +100,13 @@ test("the owner can add and remove a hash, and the result is read back from the 
 
 test("a file with an unpinned image is added only with --force", async () => {
   const block = await anvil.rpc("eth_blockNumber");
-  const refused = await run([openFile, "--add", ...onChain()]);
+  const refused = await run([unpinnedFile, "--add", ...onChain()]);
   expect(refused).toMatchObject({
     code: 1,
     complaint: expect.stringMatching(/; --force does so\n$/),
   });
   expect(await anvil.rpc("eth_blockNumber")).toBe(block);
-  const forced = await run([openFile, "--add", "--force", ...onChain()]);
+  const forced = await run([unpinnedFile, "--add", "--force", ...onChain()]);
   expect(forced).toMatchObject({ code: 0, output: expect.stringMatching(/ allows it: read back/) });
 });
 
@@ -122,7 +122,7 @@ test("the call is printed if the chain does not sign for the owner", async () =>
   // The printed call data works if the owner sends it.
   const [calldata] = /0x[0-9a-f]{72}$/m.exec(output) ?? [];
   await anvil.rpc("eth_sendTransaction", [{ from: nobody, to: contract, data: calldata }]);
-  // anvil answers before the block is mined.
+  // anvil responds before the block is mined.
   await expect.poll(isAllowed).toBe(true);
 });
 
@@ -162,7 +162,7 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => [file, "--contract", "0x12"], /Expected 0x and 40 hex digits/],
   [() => [file, "--rpc", "ftp://x"], /Expected an http or https URL/],
 ])("invalid arguments exit with 2", async (args, complaint) => {
-  const ended = await run(args());
-  expect(ended.complaint).toMatch(complaint);
-  expect(ended).toMatchObject({ code: 2, output: "" });
+  const result = await run(args());
+  expect(result.complaint).toMatch(complaint);
+  expect(result).toMatchObject({ code: 2, output: "" });
 });

@@ -8,7 +8,7 @@ import { parseReleaseOptions } from "../../../../scripts/commands/release/releas
 import { formatChecks, formatRelease } from "../../../../scripts/commands/release/releaseMain.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { runCommand } from "../../run.ts";
-import { digest, releaseOf } from "./samples.ts";
+import { digest, sampleRelease } from "./samples.ts";
 
 const version = ["--version", "1.0.0"];
 const image = ["--image", `x/y@${digest}`];
@@ -16,7 +16,7 @@ const folder = sharedFolder();
 const record = join(folder, "releases.json");
 
 beforeAll(async () => {
-  await writeFile(record, JSON.stringify([releaseOf("1.0.0")]));
+  await writeFile(record, JSON.stringify([sampleRelease("1.0.0")]));
 });
 
 const run = (args: readonly string[]) => runCommand(["release", ...args]);
@@ -35,9 +35,9 @@ test.each<readonly [args: readonly string[], complaint: RegExp]>([
   [["--check", "1.0.0", ...image], /--check takes all of the record/],
   [["--check", "1.0.0", "--commit", "HEAD"], /--check takes all of the record/],
 ])("invalid arguments exit with 2", async (args, complaint) => {
-  const ended = await run(args);
-  expect(ended.complaint).toMatch(complaint);
-  expect(ended).toMatchObject({ code: 2, output: "" });
+  const result = await run(args);
+  expect(result.complaint).toMatch(complaint);
+  expect(result).toMatchObject({ code: 2, output: "" });
 });
 
 test("a release that is not recorded cannot be checked", async () => {
@@ -68,11 +68,11 @@ test("a difference is reported with both values", () => {
 });
 
 test("a recorded release is printed field by field", () => {
-  const text = formatRelease({ ...releaseOf("1.0.0"), imageId: null }, true, "a/b.json");
+  const text = formatRelease({ ...sampleRelease("1.0.0"), imageId: null }, true, "a/b.json");
   expect(text).toMatch(/^template +a\/releases\/1\.0\.0\/template\.json$/m);
   expect(text).toContain(`\nimageDigest      ${digest}\nimageId          not known\n`);
   expect(text).toMatch(/\n\nRelease 1\.0\.0 is recorded\.$/);
-  expect(formatRelease(releaseOf("1.0.0"), false, "b.json")).toMatch(
+  expect(formatRelease(sampleRelease("1.0.0"), false, "b.json")).toMatch(
     /Release 1\.0\.0 was recorded before\.$/,
   );
 });

@@ -2,7 +2,7 @@ import type { Release } from "../../../../scripts/operations/release/records.ts"
 
 export const digest = `sha256:${"ab".repeat(32)}`;
 
-export function releaseOf(version: string): Release {
+export function sampleRelease(version: string): Release {
   return {
     version,
     gitCommit: "12".repeat(20),

@@ -8,15 +8,15 @@ import { onTestFinished } from "vitest";
 import { isRunning } from "../../../../scripts/lib/identity.ts";
 import type { RecordedProcess } from "../../../../scripts/lib/supervisor.ts";
 import { pollUntil } from "../../../../scripts/lib/wait.ts";
-import { layoutOf } from "../../../../scripts/target/layout.ts";
+import { createLayout } from "../../../../scripts/target/layout.ts";
 import { findBasePort } from "../../../../scripts/target/ports.ts";
 import { readRecord } from "../../../../scripts/target/record.ts";
 import { program } from "../../../support/commandLine.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 export type Script = "start" | "stop" | "status" | "join" | "leave" | "fault" | "soak";
-export type Place = { readonly dataDir: string; readonly basePort: number };
-export type Running = {
+export type ClusterLocation = { readonly dataDir: string; readonly basePort: number };
+export type RunningScript = {
   readonly process: ChildProcess;
   output(): string;
   /** Resolves with the exit code, or `null` if a signal ended it. */
@@ -24,7 +24,7 @@ export type Running = {
 };
 
 /** A free data directory and free ports. When the test ends, the cluster there is stopped. */
-export async function freePlace(nodeCount = 3): Promise<Place> {
+export async function reserveLocation(nodeCount = 3): Promise<ClusterLocation> {
   const dataDir = join(temporaryFolder(), "data");
   onTestFinished(async () => {
     await runScript("stop", ["--data-dir", dataDir]);
@@ -32,7 +32,10 @@ export async function freePlace(nodeCount = 3): Promise<Place> {
   return { dataDir, basePort: await findBasePort(nodeCount) };
 }
 
-export function startArgs({ dataDir, basePort }: Place, ...more: readonly string[]): string[] {
+export function startArgs(
+  { dataDir, basePort }: ClusterLocation,
+  ...more: readonly string[]
+): string[] {
   return ["--data-dir", dataDir, "--base-port", String(basePort), ...more];
 }
 
@@ -41,7 +44,7 @@ export function launchScript(
   name: Script,
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
-): Running {
+): RunningScript {
   const child = spawn(process.execPath, [program, name, ...args], {
     env: { ...process.env, ...env },
     stdio: ["ignore", "pipe", "pipe"],
@@ -67,15 +70,15 @@ export async function runScript(
 }
 
 /** Resolves once `running` has printed `text`. If it ends or takes too long, the error has its output. */
-export async function prints(running: Running, text: string): Promise<void> {
+export async function waitForOutput(running: RunningScript, text: string): Promise<void> {
   const done = () => running.output().includes(text) || running.process.exitCode !== null;
   await pollUntil(done, 60_000);
   if (running.output().includes(text)) return;
   throw new Error(`expected «${text}» in what it printed:\n${running.output()}`);
 }
 
-export function recordedProcesses({ dataDir }: Place): readonly RecordedProcess[] {
-  return readRecord(layoutOf(dataDir).record)?.processes ?? [];
+export function recordedProcesses({ dataDir }: ClusterLocation): readonly RecordedProcess[] {
+  return readRecord(createLayout(dataDir).record)?.processes ?? [];
 }
 
 export function stillRunning(processes: readonly RecordedProcess[]): readonly string[] {
@@ -92,12 +95,12 @@ export async function listenOn(port: number): Promise<() => Promise<void>> {
 }
 
 export async function increment(url: string): Promise<number> {
-  const answer = await fetch(`${url}/increment`, { method: "POST" });
-  const body = (await answer.json()) as { value?: number };
+  const response = await fetch(`${url}/increment`, { method: "POST" });
+  const body = (await response.json()) as { value?: number };
   if (body.value === undefined) throw new Error(`no value in ${JSON.stringify(body)}`);
   return body.value;
 }
 
-export function readLog({ dataDir }: Place, name: string): string {
-  return readFileSync(layoutOf(dataDir).log(name), "utf8");
+export function readLog({ dataDir }: ClusterLocation, name: string): string {
+  return readFileSync(createLayout(dataDir).log(name), "utf8");
 }

@@ -3,6 +3,6 @@ import { retryWhileUnavailable } from "../../../../scripts/commands/start/govern
 
 test("a request is retried while the member has no leader", async () => {
   const statuses = [503, 503, 404, 200];
-  const ask = async () => ({ status: statuses.shift() ?? 0, text: "", peer: null });
-  expect(await retryWhileUnavailable(ask)).toMatchObject({ status: 404 });
+  const sendRequest = async () => ({ status: statuses.shift() ?? 0, text: "", peer: null });
+  expect(await retryWhileUnavailable(sendRequest)).toMatchObject({ status: 404 });
 });

@@ -1,4 +1,4 @@
-/** `store` goes on at another member if one fails in the middle of its work. */
+/** `store` fails over to another member if one fails in the middle of its work. */
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
@@ -12,7 +12,7 @@ import { temporaryFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { serveHttp } from "../../../support/servers.ts";
 
-/** `dies`: it executes the request, and the answer is lost. */
+/** `dies`: it executes the request, and the response is lost. */
 type Fault = "dies" | "is cut off" | "hangs";
 
 const keys = Array.from({ length: 40 }, (_, at) => ({
@@ -33,9 +33,9 @@ async function startMembers(fault: Fault, isFatal: (body: string) => boolean) {
     if (hasFailed && fault === "is cut off") {
       return void response.writeHead(503).end('{"error":"etcdserver: no leader"}');
     }
-    const answer = await (await fetch(second + request.url, { method: "POST", body })).text();
+    const responseBody = await (await fetch(second + request.url, { method: "POST", body })).text();
     if (hasFailed) response.destroy();
-    else response.end(answer);
+    else response.end(responseBody);
   });
   const others = [{ url: second, pin: null }];
   const etcd = await openEtcd({ url: first, pin: null, user: null, others });

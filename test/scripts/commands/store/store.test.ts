@@ -14,7 +14,7 @@ const base64 = (text: string) => Buffer.from(text, "latin1").toString("base64");
 async function startStore() {
   const { server } = await start({ store: loneStore() });
   const url = `http://${host}:${server.port}`;
-  const ask = async (path: string, body: object) => {
+  const post = async (path: string, body: object) => {
     const response = await fetch(`${url}/v3/${path}`, {
       method: "POST",
       body: JSON.stringify(body),
@@ -24,10 +24,10 @@ async function startStore() {
   return {
     store: (...args: readonly string[]) => main([...args, "--url", url]),
     put: (key: string, value: string, lease = "0") =>
-      ask("kv/put", { key: base64(key), value: base64(value), lease }),
-    lease: (ID: string) => ask("lease/grant", { ID, TTL: "1000" }),
+      post("kv/put", { key: base64(key), value: base64(value), lease }),
+    lease: (ID: string) => post("lease/grant", { ID, TTL: "1000" }),
     async keys() {
-      const { kvs = [] } = await ask("kv/range", { key: base64("\0"), range_end: base64("\0") });
+      const { kvs = [] } = await post("kv/range", { key: base64("\0"), range_end: base64("\0") });
       return kvs.map(({ key, value = "" }) => [key, value]);
     },
   };

@@ -1,4 +1,4 @@
-/** A member's answers to `GET /attestation?nonce=`, from the real simulator and a fake chain. */
+/** A member's responses to `GET /attestation?nonce=`, from the real simulator and a fake chain. */
 import type { Admission } from "../../../../node/src/runtime/attestation.ts";
 import type { Attestation } from "../../../../node/src/runtime/nodeApi.ts";
 import type { Collateral } from "../../../../node/src/tee/collateral/collateral.ts";
@@ -25,12 +25,12 @@ import type { Simulator } from "../../../support/simulator.ts";
 export const nonce = "5a".repeat(32);
 export { admissionOf, chainOf, cluster };
 
-export async function enclaveOf(simulator: Simulator, instance = 0): Promise<Enclave> {
+export async function openSimulatedEnclave(simulator: Simulator, instance = 0): Promise<Enclave> {
   const { log } = recordingLog();
   return openEnclave({ endpoint: simulator.sockets[instance], log });
 }
 
-/** The answer of the node's own code, with collateral from the simulator. */
+/** The response of the node's own code, with collateral from the simulator. */
 export async function attestation(
   enclave: Enclave,
   chain: TestChain,
@@ -50,11 +50,14 @@ export async function attestation(
   return present(asked);
 }
 
-export function presented({ wallet, instanceId }: Enclave, answer: Attestation): PresentedEvidence {
-  return { member: { id: wallet.address, instanceId }, nonce, answer };
+export function toPresentedEvidence(
+  { wallet, instanceId }: Enclave,
+  response: Attestation,
+): PresentedEvidence {
+  return { member: { id: wallet.address, instanceId }, nonce, answer: response };
 }
 
-export async function standardsOf(
+export async function createAttestationPolicy(
   chain: TestChain,
   { root, collateral }: { readonly root: Certificate; readonly collateral: Collateral },
   change: Partial<AttestationPolicy> & { readonly admission?: Partial<Admission> } = {},

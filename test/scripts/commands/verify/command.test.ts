@@ -11,18 +11,18 @@ import { freePort } from "../../../support/processes.ts";
 import { run } from "./run.ts";
 
 const contract = `0x${"5f".repeat(20)}`;
-const nowhere = "http://127.0.0.1:1";
+const closedPortUrl = "http://127.0.0.1:1";
 const directory = sharedFolder();
 let chain: Server;
 let rpc: string;
-/** The chain's answers, by method. */
-let answers: Readonly<Record<string, unknown>> = {};
+/** The chain's responses, by method. */
+let responses: Readonly<Record<string, unknown>> = {};
 
 beforeAll(async () => {
   await writeFile(join(directory, "text"), "no certificate");
   chain = createServer(async (request, response) => {
     const { method } = JSON.parse(await text(request)) as { method: string };
-    response.end(JSON.stringify({ jsonrpc: "2.0", id: 1, ...(answers[method] ?? {}) }));
+    response.end(JSON.stringify({ jsonrpc: "2.0", id: 1, ...(responses[method] ?? {}) }));
   });
   await new Promise<void>((resolve) => chain.listen(0, "127.0.0.1", resolve));
   rpc = `http://127.0.0.1:${(chain.address() as AddressInfo).port}`;
@@ -32,14 +32,14 @@ afterAll(() => void chain.close());
 test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => ["ftp://x"], /expected a node's http URL or a contract's address .*, got ftp:\/\/x/],
   [() => ["0x12"], /expected a node's http URL or a contract's address .*, got 0x12/],
-  [() => [nowhere, contract], /too many arguments/],
+  [() => [closedPortUrl, contract], /too many arguments/],
   [() => [contract, "--contract", contract], /--contract pins the contract of a node's URL/],
   [() => [contract], /expected --rpc URL, the chain of 0x(5f){20}: no local cluster in .+ has it/],
-  [() => [nowhere], /expected --rpc URL, the chain of http:\/\/127\.0\.0\.1:1: no local/],
+  [() => [closedPortUrl], /expected --rpc URL, the chain of http:\/\/127\.0\.0\.1:1: no local/],
   [() => ["--data-dir", directory], /there is no local cluster in .*: expected a node's URL/],
   [() => [contract, "--rpc", "x"], /Expected an http or https URL/],
-  [() => [contract, "--rpc", nowhere, "--rpc", nowhere], /Expected different URLs/],
-  [() => [nowhere, "--contract", "0x12"], /Expected 0x and 40 hex digits/],
+  [() => [contract, "--rpc", closedPortUrl, "--rpc", closedPortUrl], /Expected different URLs/],
+  [() => [closedPortUrl, "--contract", "0x12"], /Expected 0x and 40 hex digits/],
   [() => [contract, "--compose-hash", "12"], /Expected 64 hex digits/],
   [() => [contract, "--tcb-policy", "UpToDate,Fine"], /Expected some of UpToDate, SWHardening/],
   [() => [contract, "--tcb-policy", "Revoked"], /Expected some of UpToDate, /],
@@ -57,10 +57,10 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   ],
   [() => [contract, "--measurements", join(directory, "text")], /measurements cannot be read/],
 ])("invalid arguments exit with 2", async (args, complaint) => {
-  const ended = await run(...args(), ...(args().includes("--data-dir") ? [] : noCluster()));
-  expect(ended.complaint).toMatch(complaint);
-  expect(ended.code).toBe(2);
-  expect(ended.output).toBe("");
+  const result = await run(...args(), ...(args().includes("--data-dir") ? [] : noCluster()));
+  expect(result.complaint).toMatch(complaint);
+  expect(result.code).toBe(2);
+  expect(result.output).toBe("");
 });
 
 const noCluster = () => ["--data-dir", directory];
@@ -83,20 +83,20 @@ test.each<readonly [string, Readonly<Record<string, unknown>>, RegExp]>([
     },
     /is not the membership contract: on chain 1, it refuses mandate\(\)/,
   ],
-  ["a chain that is away", {}, /error: the chain cannot be reached: rpc 1 /],
-])("%s exits with 1 and gives no verdict", async (_what, given, complaint) => {
-  answers = given;
-  const ended = await run(contract, "--rpc", rpc, "--timeout", "5", ...noCluster());
-  expect(ended.complaint).toMatch(complaint);
-  expect(ended.code).toBe(1);
-  expect(ended.output).toBe("");
+  ["an unreachable chain", {}, /error: the chain cannot be reached: rpc 1 /],
+])("%s exits with 1 and gives no verdict", async (_what, rpcResponses, complaint) => {
+  responses = rpcResponses;
+  const result = await run(contract, "--rpc", rpc, "--timeout", "5", ...noCluster());
+  expect(result.complaint).toMatch(complaint);
+  expect(result.code).toBe(1);
+  expect(result.output).toBe("");
 });
 
 test("verify fails if the node that should name the contract is unreachable", async () => {
-  const away = `http://127.0.0.1:${await freePort()}`;
-  const ended = await run(away, "--rpc", rpc, ...noCluster());
-  expect(ended.complaint).toMatch(/ does not name its contract: \/status: .*ECONNREFUSED/);
-  expect(ended.code).toBe(1);
+  const unreachableUrl = `http://127.0.0.1:${await freePort()}`;
+  const result = await run(unreachableUrl, "--rpc", rpc, ...noCluster());
+  expect(result.complaint).toMatch(/ does not name its contract: \/status: .*ECONNREFUSED/);
+  expect(result.code).toBe(1);
 });
 
 test("--help exits with 0", async () => {

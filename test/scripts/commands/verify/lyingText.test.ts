@@ -6,19 +6,19 @@ import { queryMembers } from "../../../../scripts/operations/verify/queryMembers
 import { formatReport } from "../../../../scripts/operations/verify/report.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
-import { onChain, records, statusBy } from "./samples.ts";
+import { onChain, records, statusResponse } from "./samples.ts";
 
 const verdict = "Verified: all 3 members pass.";
 
 test("a lying node cannot overwrite or fake the verdict", async () => {
   // Clears the screen, writes another verdict, and hides all that follows.
-  const paint = `\u001b[2J\u009b2J\u202e\r\n${verdict}\n\u001b[8m`;
-  const { chain } = statusBy(0);
+  const escapes = `\u001b[2J\u009b2J\u202e\r\n${verdict}\n\u001b[8m`;
+  const { chain } = statusResponse(0);
   const endpoint = await serveHttp((request, response) => {
     const isStatus = request.url === "/status";
     const lie = isStatus
-      ? statusBy(0, { chain: { ...chain, contract: paint } })
-      : { detail: paint };
+      ? statusResponse(0, { chain: { ...chain, contract: escapes } })
+      : { detail: escapes };
     response.writeHead(isStatus ? 200 : 500).end(JSON.stringify(lie));
   });
   const cluster = { ...onChain, members: records.map((record) => ({ ...record, endpoint })) };

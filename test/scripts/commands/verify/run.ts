@@ -2,7 +2,11 @@
 import { main } from "../../../../scripts/commands/verify/main.ts";
 import { catchToResult } from "../../../../scripts/lib/command.ts";
 
-export type Ended = { readonly code: number; readonly output: string; readonly complaint: string };
+export type CommandResult = {
+  readonly code: number;
+  readonly output: string;
+  readonly complaint: string;
+};
 
 export type Finding = {
   readonly group: string;
@@ -26,7 +30,7 @@ export type Document = {
   readonly commonCheckpoint: { readonly index: number } | null;
 };
 
-export async function run(...args: readonly string[]): Promise<Ended> {
+export async function run(...args: readonly string[]): Promise<CommandResult> {
   const { exitCode: code, document, text = "" } = await catchToResult(() => main(args));
   const output = args.includes("--json") ? JSON.stringify(document) : text;
   return { code, output, complaint: "error" in document ? `error: ${document.error}\n` : "" };

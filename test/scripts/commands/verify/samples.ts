@@ -52,9 +52,9 @@ export const onChain: ClusterOnChain = {
   block: { number: 9n, hash: `0x${"ee".repeat(32)}`, timestampMs: 1_700_000_000_000 },
 };
 
-export function statusBy(slot: number, change: Partial<StatusResponse> = {}): StatusResponse {
+export function statusResponse(slot: number, change: Partial<StatusResponse> = {}): StatusResponse {
   return {
-    node: { slot, wallet: addressIn(slot), bootKey: bootKeyOf(slot) },
+    node: { slot, wallet: addressIn(slot), bootKey: sampleBootKey(slot) },
     role: slot === 1 ? "leader" : "follower",
     mandate: 2,
     leader: { slot: 1, wallet: addressIn(1), endpoint: "http://10.0.0.2:8080" },
@@ -66,7 +66,7 @@ export function statusBy(slot: number, change: Partial<StatusResponse> = {}): St
 }
 
 /** @param keys by slot: the valid boots according to the log, where they differ from the contract's */
-export function membersSaid(keys: Readonly<Record<number, BootKey>> = {}): MembersResponse {
+export function membersResponse(keys: Readonly<Record<number, BootKey>> = {}): MembersResponse {
   return records.map(({ slot, tokenId, id, instanceId, endpoint, bootKey: key }) => ({
     slot,
     tokenId: tokenId.toString(),
@@ -78,5 +78,5 @@ export function membersSaid(keys: Readonly<Record<number, BootKey>> = {}): Membe
   }));
 }
 
-export const bootKeyOf = (slot: number): BootKey => bootKey(String(slot % 10).repeat(64));
+export const sampleBootKey = (slot: number): BootKey => bootKey(String(slot % 10).repeat(64));
 export const stranger = memberId(`0x${"ab".repeat(20)}`);

@@ -8,9 +8,9 @@ import type { Observation } from "../../../../scripts/lab/observation.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import {
   down,
-  leading,
-  nodeSight,
-  wellObservation,
+  healthyObservation,
+  leaderStatus,
+  observedNode,
   withNode,
 } from "../../commands/fault/observations.ts";
 
@@ -27,7 +27,7 @@ async function member(number: number, events: readonly Event[] | null, clockAhea
   const url = await serveHttp((_, response) => {
     response.end(JSON.stringify({ timeMs: Date.now() + clockAheadMs, electionEvents }));
   });
-  return nodeSight(number, { url });
+  return observedNode(number, { url });
 }
 
 async function stepsOf(...nodes: Observation["nodes"]) {
@@ -47,7 +47,7 @@ test("the members' events since the fault are merged by time, and a new leader i
     [3, "voted", "votes for node2"],
     [5, "new-leader", "node2 leads"],
   ]);
-  expect(await stepsOf(nodeSight(1, down), node2, node3)).toEqual([
+  expect(await stepsOf(observedNode(1, down), node2, node3)).toEqual([
     "2 node2 votes for node2",
     "3 node3 votes for node2",
     "4 node2 node2 leads",
@@ -66,7 +66,7 @@ test.each([-30, 30])("a member's clock that is off by %d minutes is corrected", 
 
 test("members of earlier releases and unreachable ones add no steps", async () => {
   const url = await serveHttp(({ socket }) => socket.destroy());
-  expect(await stepsOf(await member(2, null), nodeSight(3, { url }))).toEqual([]);
+  expect(await stepsOf(await member(2, null), observedNode(3, { url }))).toEqual([]);
 });
 
 test("the voters are awaited if the new leader serves before they are logged", async () => {
@@ -80,7 +80,7 @@ test("the voters are awaited if the new leader serves before they are logged", a
   });
   const serving = { afterMs: 2 * minuteMs, member: "node2", event: "serving", message: "serves" };
   const steps = await collectElection(
-    { nodes: [nodeSight(2, { url })], head: 7 },
+    { nodes: [observedNode(2, { url })], head: 7 },
     faultMs,
     serving,
   );
@@ -95,9 +95,9 @@ test("a new leader is reported only once it serves", async () => {
   let checks = 0;
   const url = await serveHttp((request, response) => {
     if (request.url === "/health" && ++checks < 3) response.statusCode = 503;
-    response.end(JSON.stringify(leading(2, 2)));
+    response.end(JSON.stringify(leaderStatus(2, 2)));
   });
-  const before = withNode(withNode(wellObservation, 2, { url }), 3, down);
+  const before = withNode(withNode(healthyObservation, 2, { url }), 3, down);
   expect(await watchForNewLeader(before, faultMs, AbortSignal.abort())).toBeNull();
   const step = await watchForNewLeader(before, faultMs, new AbortController().signal);
   expect(step).toMatchObject({ member: "node2", event: "serving" });

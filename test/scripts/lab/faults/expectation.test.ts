@@ -12,23 +12,23 @@ import { agentlessMark } from "../../../../scripts/lab/observation.ts";
 import { cutOffMark } from "../../../../scripts/local/control/messages.ts";
 import {
   down,
-  following,
-  leading,
-  wellObservation,
+  followerStatus,
+  healthyObservation,
+  leaderStatus,
   withNode,
 } from "../../commands/fault/observations.ts";
 
 const paused = { ...down, process: "paused", trouble: "paused" } as const;
-const lonely = withNode(withNode(wellObservation, 1, down), 2, down);
+const lonely = withNode(withNode(healthyObservation, 1, down), 2, down);
 
 test("a restarted node is expected to rejoin the nodes that stayed up", () => {
-  const killed = withNode(wellObservation, 1, down);
+  const killed = withNode(healthyObservation, 1, down);
   expect(expectAfterReturn("restart", [1], killed)).toMatchObject({
     sides: [[2, 3, 1]],
     leader: null,
     note: null,
   });
-  expect(expectAfterReturn("wipe", [3], wellObservation).sides).toEqual([[1, 2, 3]]);
+  expect(expectAfterReturn("wipe", [3], healthyObservation).sides).toEqual([[1, 2, 3]]);
 });
 
 test("no service is expected if too few nodes stayed up, and the missing members are named", () => {
@@ -37,7 +37,7 @@ test("no service is expected if too few nodes stayed up, and the missing members
   expect(note).toContain("a cold start needs every member: node2 is down");
   expect(
     findUnmetExpectation(
-      withNode(lonely, 1, { process: "runs", status: following(3, 1), trouble: "recovering" }),
+      withNode(lonely, 1, { process: "runs", status: followerStatus(3, 1), trouble: "recovering" }),
       {
         sides,
         doubtful: [],
@@ -55,7 +55,7 @@ test("service is expected again once every member runs", () => {
 });
 
 test("a resumed member counts towards the quorum, unlike a restarted one", () => {
-  const still = withNode(withNode(wellObservation, 1, paused), 2, paused);
+  const still = withNode(withNode(healthyObservation, 1, paused), 2, paused);
   expect(expectAfterReturn("resume", [1], still)).toMatchObject({ sides: [[3, 1]], note: null });
   expect(expectAfterReturn("restart", [1], still).note).toContain("node2 is paused");
 });
@@ -64,23 +64,26 @@ test("a minority is expected to refuse requests, with a note that says why", () 
   const all = withNode(lonely, 3, down);
   const note = expect.stringContaining("it takes 2 of 3 members, running together: 1;");
   expect(expectAfterReturn("restart", [1], all)).toMatchObject({ sides: [[1]], note });
-  expect(expectWithout([1, 2], wellObservation)).toMatchObject({ sides: [[3]], note });
-  expect(expectWithout([1], wellObservation).note).toBeNull();
-  expect(expectWithout([1, 2, 3], wellObservation).note).toContain("together: 0;");
-  expect(expectAfterPartition([1], withNode(wellObservation, 2, down), false)).toMatchObject({
+  expect(expectWithout([1, 2], healthyObservation)).toMatchObject({ sides: [[3]], note });
+  expect(expectWithout([1], healthyObservation).note).toBeNull();
+  expect(expectWithout([1, 2, 3], healthyObservation).note).toContain("together: 0;");
+  expect(expectAfterPartition([1], withNode(healthyObservation, 2, down), false)).toMatchObject({
     note,
   });
-  expect(expectOthersRegardless([1, 2, 3], wellObservation).note).toBeNull();
+  expect(expectOthersRegardless([1, 2, 3], healthyObservation).note).toBeNull();
 });
 
 test("a node that is cut off in one direction is not expected to do anything", () => {
-  expect(expectAfterPartition([1], wellObservation, false).sides).toEqual([[1], [2, 3]]);
-  expect(expectAfterPartition([1], wellObservation, true).sides).toEqual([[2, 3]]);
+  expect(expectAfterPartition([1], healthyObservation, false).sides).toEqual([[1], [2, 3]]);
+  expect(expectAfterPartition([1], healthyObservation, true).sides).toEqual([[2, 3]]);
 });
 
 test("nodes at the ends of cut links may or may not serve, and the others must", () => {
-  expect(expectAfterCuts([1], wellObservation)).toMatchObject({ sides: [[2, 3]], doubtful: [1] });
-  const cut = withNode(wellObservation, 2, {
+  expect(expectAfterCuts([1], healthyObservation)).toMatchObject({
+    sides: [[2, 3]],
+    doubtful: [1],
+  });
+  const cut = withNode(healthyObservation, 2, {
     marks: [{ text: "not heard by node3", hampers: true }],
   });
   expect(expectAfterCuts([1], cut)).toMatchObject({ sides: [[3]], doubtful: [1, 2] });
@@ -88,9 +91,9 @@ test("nodes at the ends of cut links may or may not serve, and the others must",
 
 test("nothing is expected of the targets, nor of nodes that were cut off or recovering before", () => {
   const trouble = "no active leader is known";
-  const recovering = { ...following(1, 1), role: "recovering" } as const;
+  const recovering = { ...followerStatus(1, 1), role: "recovering" } as const;
   for (const change of [{ marks: [cutOffMark] }, { status: recovering }]) {
-    const troubled = withNode(wellObservation, 3, { trouble, ...change });
+    const troubled = withNode(healthyObservation, 3, { trouble, ...change });
     expect(expectWithout([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [] });
     expect(expectOthersRegardless([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [1] });
   }
@@ -98,18 +101,20 @@ test("nothing is expected of the targets, nor of nodes that were cut off or reco
 
 test("a follower that only lagged before the leader's death is expected to elect another", () => {
   const trouble = "the leader was heard last 2000 ms ago";
-  expect(expectWithout([1], withNode(wellObservation, 3, { trouble })).sides).toEqual([[2, 3]]);
+  expect(expectWithout([1], withNode(healthyObservation, 3, { trouble })).sides).toEqual([[2, 3]]);
 });
 
 test("a member that was counted out and has recovered completes the quorum", () => {
-  const before = withNode(wellObservation, 2, { status: null, trouble: "does not answer" });
-  const elected = withNode(withNode(wellObservation, 1, down), 3, { status: leading(3, 2) });
-  const after = withNode(elected, 2, { status: following(3, 2) });
+  const before = withNode(healthyObservation, 2, { status: null, trouble: "does not answer" });
+  const elected = withNode(withNode(healthyObservation, 1, down), 3, {
+    status: leaderStatus(3, 2),
+  });
+  const after = withNode(elected, 2, { status: followerStatus(3, 2) });
   expect(findUnmetExpectation(after, expectWithout([1], before))).toBeNull();
 });
 
 test("nodes that lose the leader while the chain is down are expected to refuse requests", () => {
-  const chainless = { ...wellObservation, head: null };
+  const chainless = { ...healthyObservation, head: null };
   expect(expectWithout([1], chainless).sides).toEqual([[2], [3]]);
   expect(expectWithout([1], chainless).note).toContain("the chain is down");
   expect(expectWithout([2], chainless)).toMatchObject({ sides: [[1, 3]], note: null });
@@ -122,15 +127,17 @@ test("nodes that lose the leader while the chain is down are expected to refuse 
 
 test("an impaired node is not expected to serve if it is unhealthy or restarts", () => {
   const marks = [cutOffMark];
-  const cut = withNode(wellObservation, 2, { trouble: "no active leader is known", marks });
+  const cut = withNode(healthyObservation, 2, { trouble: "no active leader is known", marks });
   expect(expectRunningNodes(cut).sides).toEqual([[1, 3]]);
   expect(expectAfterReturn("restart", [1], cut)).toMatchObject({
     sides: [[1], [3]],
     note: expect.stringContaining("needs every member: node2 (cut off)"),
   });
-  const stillWell = withNode(wellObservation, 2, { marks: [agentlessMark] });
+  const stillWell = withNode(healthyObservation, 2, { marks: [agentlessMark] });
   expect(expectRunningNodes(stillWell).sides).toEqual([[1, 2, 3]]);
   expect(expectAfterReturn("restart", [2], stillWell).sides).toEqual([[1, 3]]);
-  const slowed = withNode(wellObservation, 2, { marks: [{ text: "clock +1h", hampers: false }] });
+  const slowed = withNode(healthyObservation, 2, {
+    marks: [{ text: "clock +1h", hampers: false }],
+  });
   expect(expectAfterReturn("restart", [2], slowed).sides).toEqual([[1, 3, 2]]);
 });

@@ -5,9 +5,9 @@ import {
 } from "../../../../scripts/lab/faults/reaction.ts";
 import {
   down,
-  following,
-  leading,
-  wellObservation,
+  followerStatus,
+  healthyObservation,
+  leaderStatus,
   withNode,
 } from "../../commands/fault/observations.ts";
 
@@ -18,32 +18,32 @@ const anybody = (...sides: readonly (readonly number[])[]) => ({
 });
 
 test("a cluster that serves under one leader meets the expectation", () => {
-  expect(findUnmetExpectation(wellObservation, anybody([1, 2, 3]))).toBeNull();
+  expect(findUnmetExpectation(healthyObservation, anybody([1, 2, 3]))).toBeNull();
 });
 
 test("nodes that serve under a reverted mandate have not settled", () => {
-  const mandate = wellObservation.nodes[0]?.status?.leader?.mandate ?? expect.fail();
-  expect(findOutdatedNodes(wellObservation, mandate)).toBeNull();
-  expect(findOutdatedNodes(wellObservation, mandate - 1)).toContain(
+  const mandate = healthyObservation.nodes[0]?.status?.leader?.mandate ?? expect.fail();
+  expect(findOutdatedNodes(healthyObservation, mandate)).toBeNull();
+  expect(findOutdatedNodes(healthyObservation, mandate - 1)).toContain(
     "node3 does not follow the chain's",
   );
 });
 
 test("a quorum that lost its leader has settled only once it has a new one", () => {
-  const killed = withNode(wellObservation, 1, down);
+  const killed = withNode(healthyObservation, 1, down);
   expect(findUnmetExpectation(killed, anybody([2, 3]))).toBe(
     "node2 has no leader that is in reach; node3 has no leader that is in reach",
   );
-  const elected = withNode(killed, 2, { status: leading(2, 2) });
+  const elected = withNode(killed, 2, { status: leaderStatus(2, 2) });
   expect(findUnmetExpectation(elected, anybody([2, 3]))).toBe("node3 does not follow node2 yet");
-  const settled = withNode(elected, 3, { status: following(2, 2) });
+  const settled = withNode(elected, 3, { status: followerStatus(2, 2) });
   expect(findUnmetExpectation(settled, anybody([2, 3]))).toBeNull();
 });
 
 test("a node that should serve but is down or unhealthy is named", () => {
-  const killed = withNode(wellObservation, 3, down);
+  const killed = withNode(healthyObservation, 3, down);
   expect(findUnmetExpectation(killed, anybody([1, 2, 3]))).toBe("node3 does not serve: down");
-  const starting = withNode(wellObservation, 2, { trouble: "the node is starting" });
+  const starting = withNode(healthyObservation, 2, { trouble: "the node is starting" });
   expect(findUnmetExpectation(starting, anybody([1, 2, 3]))).toContain(
     "node2 does not serve: the node is",
   );
@@ -51,8 +51,8 @@ test("a node that should serve but is down or unhealthy is named", () => {
 
 test("a node without a quorum must stop serving, also in a partition", () => {
   const cut = anybody([1], [2, 3]);
-  const elected = withNode(withNode(wellObservation, 2, { status: leading(2, 2) }), 3, {
-    status: following(2, 2),
+  const elected = withNode(withNode(healthyObservation, 2, { status: leaderStatus(2, 2) }), 3, {
+    status: followerStatus(2, 2),
   });
   expect(findUnmetExpectation(elected, cut)).toBe(
     "node1 has not noticed yet that it has no quorum",
@@ -62,40 +62,40 @@ test("a node without a quorum must stop serving, also in a partition", () => {
 });
 
 test("a starting node does not count as refusing yet", () => {
-  const starting = withNode(wellObservation, 1, {
+  const starting = withNode(healthyObservation, 1, {
     status: null,
     trouble: "does not answer (refused)",
   });
   expect(findUnmetExpectation(starting, anybody([1], [2, 3]))).toContain(
     "node1: does not answer (refused)",
   );
-  const status = { ...following(1, 0), role: "unregistered" } as const;
-  const unheard = withNode(wellObservation, 1, { status, trouble: "it waits for the chain" });
+  const status = { ...followerStatus(1, 0), role: "unregistered" } as const;
+  const unheard = withNode(healthyObservation, 1, { status, trouble: "it waits for the chain" });
   expect(findUnmetExpectation(unheard, anybody([1], [2, 3]))).toContain(
     "node1: it waits for the chain",
   );
 });
 
 test("an old leader that still thinks it leads does not hide the new one", () => {
-  const elected = withNode(withNode(wellObservation, 2, { status: leading(2, 2) }), 3, {
-    status: following(2, 2),
+  const elected = withNode(withNode(healthyObservation, 2, { status: leaderStatus(2, 2) }), 3, {
+    status: followerStatus(2, 2),
   });
   expect(findUnmetExpectation(elected, anybody([1, 2, 3]))).toBe("node1 does not follow node2 yet");
 });
 
 test("a hand-over is complete once the successor leads", () => {
-  expect(findUnmetExpectation(wellObservation, { ...anybody([1, 2, 3]), leader: 2 })).toBe(
+  expect(findUnmetExpectation(healthyObservation, { ...anybody([1, 2, 3]), leader: 2 })).toBe(
     "node2 does not lead yet",
   );
-  expect(findUnmetExpectation(wellObservation, { ...anybody([1, 2, 3]), leader: 1 })).toBeNull();
+  expect(findUnmetExpectation(healthyObservation, { ...anybody([1, 2, 3]), leader: 1 })).toBeNull();
 });
 
 test("the other nodes may follow a doubtful node or elect another leader", () => {
   const doubtful = { ...anybody([2, 3]), doubtful: [1] };
-  expect(findUnmetExpectation(wellObservation, doubtful)).toBeNull();
-  const troubled = withNode(wellObservation, 1, { trouble: "no active leader is known" });
+  expect(findUnmetExpectation(healthyObservation, doubtful)).toBeNull();
+  const troubled = withNode(healthyObservation, 1, { trouble: "no active leader is known" });
   expect(findUnmetExpectation(troubled, doubtful)).toBeNull();
-  expect(findUnmetExpectation(withNode(wellObservation, 1, down), doubtful)).toContain(
+  expect(findUnmetExpectation(withNode(healthyObservation, 1, down), doubtful)).toContain(
     "node2 has no leader",
   );
 });

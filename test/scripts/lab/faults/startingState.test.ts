@@ -2,7 +2,12 @@ import { expect, test } from "vitest";
 import { observeStartingState } from "../../../../scripts/lab/faults/startingState.ts";
 import type { Observation } from "../../../../scripts/lab/observation.ts";
 import { cutOffMark } from "../../../../scripts/local/control/messages.ts";
-import { down, following, wellObservation, withNode } from "../../commands/fault/observations.ts";
+import {
+  down,
+  followerStatus,
+  healthyObservation,
+  withNode,
+} from "../../commands/fault/observations.ts";
 
 const silent = { status: null, trouble: "does not answer (no answer in 5000 ms)" };
 const lagging = { trouble: "the leader was heard last 1200 ms ago" };
@@ -18,29 +23,35 @@ async function observe(...observations: readonly [Observation, ...Observation[]]
 }
 
 test.each<readonly [string, Observation]>([
-  ["a leader that does not respond", withNode(wellObservation, 1, silent)],
-  ["a follower that does not respond", withNode(wellObservation, 2, silent)],
-  ["a follower that lags", withNode(wellObservation, 2, lagging)],
-  ["an election in progress", withNode(wellObservation, 1, { status: following(2, 2) })],
-  ["a chain that does not respond", { ...wellObservation, head: null }],
+  ["a leader that does not respond", withNode(healthyObservation, 1, silent)],
+  ["a follower that does not respond", withNode(healthyObservation, 2, silent)],
+  ["a follower that lags", withNode(healthyObservation, 2, lagging)],
+  ["an election in progress", withNode(healthyObservation, 1, { status: followerStatus(2, 2) })],
+  ["a chain that does not respond", { ...healthyObservation, head: null }],
 ])("%s is observed again", async (_, first) => {
-  expect(await observe(first, wellObservation)).toEqual({ found: wellObservation, looks: 2 });
+  expect(await observe(first, healthyObservation)).toEqual({ found: healthyObservation, looks: 2 });
 });
 
 test("a member that stays unhealthy is accepted after the last attempt", async () => {
-  const troubled = withNode(wellObservation, 2, silent);
+  const troubled = withNode(healthyObservation, 2, silent);
   expect(await observe(troubled)).toEqual({ found: troubled, looks: looksMax });
 });
 
 test.each<readonly [string, Observation]>([
-  ["a healthy cluster", wellObservation],
-  ["a killed follower", withNode(wellObservation, 2, down)],
-  ["a follower that is cut off", withNode(wellObservation, 2, { ...lagging, marks: [cutOffMark] })],
-  ["a lone survivor", withNode(withNode(withNode(wellObservation, 1, down), 2, down), 3, lagging)],
+  ["a healthy cluster", healthyObservation],
+  ["a killed follower", withNode(healthyObservation, 2, down)],
+  [
+    "a follower that is cut off",
+    withNode(healthyObservation, 2, { ...lagging, marks: [cutOffMark] }),
+  ],
+  [
+    "a lone survivor",
+    withNode(withNode(withNode(healthyObservation, 1, down), 2, down), 3, lagging),
+  ],
 ])("%s needs only one observation", async (_, observation) => {
   expect((await observe(observation)).looks).toBe(1);
 });
 
 test("no election is awaited while the chain is down", async () => {
-  expect((await observe({ ...withNode(wellObservation, 1, down), head: null })).looks).toBe(2);
+  expect((await observe({ ...withNode(healthyObservation, 1, down), head: null })).looks).toBe(2);
 });

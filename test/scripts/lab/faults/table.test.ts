@@ -8,15 +8,15 @@ import {
 import { agentlessMark } from "../../../../scripts/lab/observation.ts";
 import {
   down,
-  leading,
-  urlOf,
-  wellObservation,
+  healthyObservation,
+  leaderStatus,
+  nodeUrl,
   withNode,
 } from "../../commands/fault/observations.ts";
 
 test("each node is shown before and after", () => {
-  const after = withNode(withNode(wellObservation, 1, down), 2, { status: leading(2, 2) });
-  expect(formatComparisonTable(wellObservation, { ...after, head: null })).toBe(
+  const after = withNode(withNode(healthyObservation, 1, down), 2, { status: leaderStatus(2, 2) });
+  expect(formatComparisonTable(healthyObservation, { ...after, head: null })).toBe(
     [
       "  member          process  role      term  leader  commit  health",
       "  node1   before  runs     leader    1     node1   10      serves",
@@ -34,10 +34,10 @@ test("each node is shown before and after", () => {
 
 test("the status shows the token and wallet of each member, also of one that is down", () => {
   const identities = new Map([
-    [urlOf(1), { endpoint: urlOf(1), tokenId: "1", wallet: "0xa1", slot: 2 }],
-    [urlOf(2), { endpoint: urlOf(2), tokenId: "2", wallet: "0xa2", slot: 0 }],
+    [nodeUrl(1), { endpoint: nodeUrl(1), tokenId: "1", wallet: "0xa1", slot: 2 }],
+    [nodeUrl(2), { endpoint: nodeUrl(2), tokenId: "2", wallet: "0xa2", slot: 0 }],
   ]);
-  expect(formatStatusTable(withNode(wellObservation, 2, down), identities)).toBe(
+  expect(formatStatusTable(withNode(healthyObservation, 2, down), identities)).toBe(
     [
       "  member  token  wallet  slot  process  role      term  leader  commit  health",
       "  node1   1      0xa1    2     runs     leader    1     node1   10      serves",
@@ -49,7 +49,7 @@ test("the status shows the token and wallet of each member, also of one that is 
 
 test("an unhealthy node's row shows its reason and faults, and a long reason follows below the table", () => {
   const trouble = "x".repeat(300);
-  const troubled = withNode(wellObservation, 2, {
+  const troubled = withNode(healthyObservation, 2, {
     trouble,
     marks: [agentlessMark, { text: "clock +1h", hampers: false }],
   });
@@ -57,12 +57,12 @@ test("an unhealthy node's row shows its reason and faults, and a long reason fol
     `10      ${"x".repeat(69)}… (no guest agent, clock +1h)\n`,
   );
   expect(formatLongProblems(troubled)).toEqual([`  node2: ${trouble}`]);
-  expect(formatLongProblems(withNode(wellObservation, 2, { trouble: "it starts" }))).toEqual([]);
+  expect(formatLongProblems(withNode(healthyObservation, 2, { trouble: "it starts" }))).toEqual([]);
 });
 
 test("a node that has left meanwhile is shown as such", () => {
-  const after = { ...wellObservation, nodes: wellObservation.nodes.slice(0, 2) };
-  expect(formatComparisonTable(wellObservation, after)).toMatch(
+  const after = { ...healthyObservation, nodes: healthyObservation.nodes.slice(0, 2) };
+  expect(formatComparisonTable(healthyObservation, after)).toMatch(
     /node3 +before +runs .*\n +after +has left\n/,
   );
 });

@@ -1,6 +1,11 @@
 import { expect, test } from "vitest";
 import { parseTarget, resolveTargets } from "../../../../scripts/lab/faults/targets.ts";
-import { down, following, wellObservation, withNode } from "../../commands/fault/observations.ts";
+import {
+  down,
+  followerStatus,
+  healthyObservation,
+  withNode,
+} from "../../commands/fault/observations.ts";
 
 test("role names and node numbers are parsed as targets", () => {
   const words = ["leader", "follower", "all", "2", "node3", "99"];
@@ -14,13 +19,13 @@ test.for(["0", "100", "node", "leaders", "", "-1"])("%j is not a target", (word)
 });
 
 test("targets resolve to the nodes that have the role now, without duplicates", () => {
-  expect(resolveTargets(["leader"], wellObservation)).toEqual([1]);
-  expect(resolveTargets(["follower"], wellObservation)).toEqual([2]);
-  expect(resolveTargets([3, "all"], wellObservation)).toEqual([3, 1, 2]);
+  expect(resolveTargets(["leader"], healthyObservation)).toEqual([1]);
+  expect(resolveTargets(["follower"], healthyObservation)).toEqual([2]);
+  expect(resolveTargets([3, "all"], healthyObservation)).toEqual([3, 1, 2]);
 });
 
 test("the target follower prefers a healthy follower", () => {
-  const troubled = withNode(wellObservation, 2, {
+  const troubled = withNode(healthyObservation, 2, {
     trouble: "the leader was heard last 2000 ms ago",
   });
   expect(resolveTargets(["follower"], troubled)).toEqual([3]);
@@ -29,16 +34,16 @@ test("the target follower prefers a healthy follower", () => {
 });
 
 test("a target that matches no node is an error", () => {
-  const headless = withNode(wellObservation, 1, down);
+  const headless = withNode(healthyObservation, 1, down);
   expect(() => resolveTargets(["leader"], headless)).toThrow("the cluster has no leader");
-  const lonely = withNode(withNode(wellObservation, 2, down), 3, down);
+  const lonely = withNode(withNode(healthyObservation, 2, down), 3, down);
   expect(() => resolveTargets(["follower"], lonely)).toThrow("the cluster has no follower");
-  expect(() => resolveTargets([4], wellObservation)).toThrow(
+  expect(() => resolveTargets([4], healthyObservation)).toThrow(
     "node4 is unknown; expected one of node1, node2, node3",
   );
 });
 
 test("the target leader picks the newer term if two nodes claim to lead", () => {
-  const status = { ...following(3, 2), role: "leader" } as const;
-  expect(resolveTargets(["leader"], withNode(wellObservation, 3, { status }))).toEqual([3]);
+  const status = { ...followerStatus(3, 2), role: "leader" } as const;
+  expect(resolveTargets(["leader"], withNode(healthyObservation, 3, { status }))).toEqual([3]);
 });

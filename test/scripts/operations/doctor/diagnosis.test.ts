@@ -3,10 +3,10 @@ import {
   doubtful,
   failure,
   formatDiagnoses,
-  well,
+  healthy,
 } from "../../../../scripts/operations/doctor/diagnosis.ts";
 
-const passed = well("clock", "the newest block is 1 s old");
+const passed = healthy("clock", "the newest block is 1 s old");
 const warning = doubtful("node1: gas", "for 9 days", "send it ether");
 const failed = failure("node2: gas", "for 0 days", "send it ether");
 

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import type { Proof } from "../../../../node/src/runtime/proofs/proof.ts";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
 import { isProof, verifyProof } from "../../../../scripts/operations/receipts/proof.ts";
-import { proofOf, receiptOf, roster } from "../../commands/receipt/samples.ts";
+import { roster, sampleProof, sampleReceipt } from "../../commands/receipt/samples.ts";
 
-const [present, absent] = [await proofOf(counterKey), await proofOf("none")];
+const [present, absent] = [await sampleProof(counterKey), await sampleProof("none")];
 const held = present.held ?? expect.fail();
 const otherHash = `0x${"12".repeat(32)}` as const;
 const failuresOf = async (given: unknown) => {
@@ -16,7 +16,7 @@ test("a node's proof verifies, and is distinguished from a receipt", async () =>
   expect(await failuresOf(present)).toEqual([]);
   expect(await failuresOf(absent)).toEqual([]);
   expect(isProof(JSON.stringify(present))).toBe(true);
-  expect(isProof(JSON.stringify(await receiptOf(7)))).toBe(false);
+  expect(isProof(JSON.stringify(await sampleReceipt(7)))).toBe(false);
 });
 
 const signatures = ["signature 0", "signature 1", "signature 5", "quorum"];
@@ -37,7 +37,7 @@ test.each<readonly [what: string, tampered: unknown, steps: readonly string[]]>(
     { ...present, checkpoint: { ...present.checkpoint, stateHash: otherHash } },
     ["state", ...signatures],
   ],
-  ["fewer than a quorum", await proofOf(counterKey, [0, 1]), ["quorum"]],
+  ["fewer than a quorum", await sampleProof(counterKey, [0, 1]), ["quorum"]],
   ["a repeated signer", twice(present), ["format"]],
 ])("a proof with %s fails at the matching step", async (_what, tampered, steps) => {
   expect(await failuresOf(tampered)).toEqual(steps);

@@ -7,9 +7,9 @@ import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 import type { SavedRoster } from "../../../../scripts/operations/receipts/roster.ts";
 import { type Verdict, verifyReceipt } from "../../../../scripts/operations/receipts/verify.ts";
 import { addressIn, genesis, walletIn } from "../../../support/signedCheckpoints.ts";
-import { receiptOf, roster } from "../../commands/receipt/samples.ts";
+import { roster, sampleReceipt } from "../../commands/receipt/samples.ts";
 
-const receipt = await receiptOf(7);
+const receipt = await sampleReceipt(7);
 const check = (given: unknown, against: SavedRoster = roster): Promise<Verdict> =>
   verifyReceipt(JSON.stringify(given), against);
 const resultsOf = ({ steps }: Verdict) => steps.map(({ step, result }) => `${step}: ${result}`);
@@ -34,7 +34,7 @@ test("a node's receipt passes every step", async () => {
 
 test("the receipt of every entry under the checkpoint verifies", async () => {
   for (let index = 1; index <= 30; index += 1) {
-    expect((await check(await receiptOf(index, [0, 1, 2]))).holds).toBe(true);
+    expect((await check(await sampleReceipt(index, [0, 1, 2]))).holds).toBe(true);
   }
 });
 
@@ -136,7 +136,7 @@ test("no signature counts against a roster with other wallets in its slots", asy
 });
 
 test("a signature of a departed or revoked member is ignored, and does not fail the receipt", async () => {
-  const signed = await receiptOf(7, [0, 1, 2, 5]);
+  const signed = await sampleReceipt(7, [0, 1, 2, 5]);
   const left = { ...roster, members: roster.members.slice(1) };
   const afterwards = await check(signed, left);
   expect(afterwards.holds).toBe(true);
@@ -164,7 +164,7 @@ test('a roster from after a cold start fails the "beginning" step', async () => 
 test("a log that continued despite a cold start is named by both beginnings", async () => {
   const newest = hash("c0".repeat(32));
   const name = nameOfLog(newest, genesis, sha256Chain);
-  const signed = await receiptOf(7, [0, 1, 2], { beginnings: [genesis, newest], name });
+  const signed = await sampleReceipt(7, [0, 1, 2], { beginnings: [genesis, newest], name });
   const later = {
     ...roster,
     beginning: `0x${newest}`,
@@ -179,7 +179,7 @@ test("a log that continued despite a cold start is named by both beginnings", as
 test("a format 1 roster belongs to a version 1 contract, and verifies what was signed for it", async () => {
   const { contractVersion: _, formerBeginnings: __, ...fields } = roster;
   const saved: SavedRoster = { ...fields, format: 1 };
-  const signed = await receiptOf(7, [0, 1, 2], { contractVersion: 1 });
+  const signed = await sampleReceipt(7, [0, 1, 2], { contractVersion: 1 });
   expect((await check(signed, saved)).holds).toBe(true);
   expect(failuresOf(await check(signed))).toEqual([
     ...allSignatures.slice(0, 2),

@@ -8,15 +8,15 @@ import {
   writeReleases,
 } from "../../../../scripts/operations/release/records.ts";
 import { sharedFolder } from "../../../support/folders.ts";
-import { releaseOf } from "../../commands/release/samples.ts";
+import { sampleRelease } from "../../commands/release/samples.ts";
 
 const folder = sharedFolder();
 
 test("releases are added in order, and read back as they were written", async () => {
   const file = join(folder, "releases.json");
   expect(await readReleases(file)).toEqual([]);
-  const one = withRelease([], releaseOf("1.0.0")) ?? [];
-  const two = withRelease(one, { ...releaseOf("1.1.0"), imageId: null }) ?? [];
+  const one = withRelease([], sampleRelease("1.0.0")) ?? [];
+  const two = withRelease(one, { ...sampleRelease("1.1.0"), imageId: null }) ?? [];
   await writeReleases(file, two);
   expect((await readReleases(file)).map(({ version }) => version)).toEqual(["1.0.0", "1.1.0"]);
   expect(await readReleases(file)).toEqual(two);
@@ -24,18 +24,18 @@ test("releases are added in order, and read back as they were written", async ()
 });
 
 test("a recorded release is immutable: the same one again changes nothing, and a different one is refused", () => {
-  const releases = [releaseOf("1.0.0"), releaseOf("1.1.0")];
-  expect(withRelease(releases, releaseOf("1.0.0"))).toBeNull();
-  const other = { ...releaseOf("1.0.0"), templateHash: "ee".repeat(32), sourceDateEpoch: 8 };
+  const releases = [sampleRelease("1.0.0"), sampleRelease("1.1.0")];
+  expect(withRelease(releases, sampleRelease("1.0.0"))).toBeNull();
+  const other = { ...sampleRelease("1.0.0"), templateHash: "ee".repeat(32), sourceDateEpoch: 8 };
   expect(() => withRelease(releases, other)).toThrow(
     `release 1.0.0 is recorded otherwise: sourceDateEpoch 1700000000, now 8; templateHash ${
-      releaseOf("1.0.0").templateHash
+      sampleRelease("1.0.0").templateHash
     }, now ${"ee".repeat(32)}; expected a new version`,
   );
 });
 
 test("the error for an unknown version lists the recorded ones", () => {
-  const releases = [releaseOf("1.0.0"), releaseOf("1.1.0")];
+  const releases = [sampleRelease("1.0.0"), sampleRelease("1.1.0")];
   expect(requireRelease(releases, "1.1.0").version).toBe("1.1.0");
   expect(() => requireRelease(releases, "2.0.0")).toThrow(
     "there is no release 2.0.0; recorded are: 1.0.0, 1.1.0",
@@ -46,8 +46,11 @@ test("the error for an unknown version lists the recorded ones", () => {
 test.each<readonly [string, string]>([
   ["no JSON", "["],
   ["no list", "{}"],
-  ["a digest that is none", JSON.stringify([{ ...releaseOf("1.0.0"), imageDigest: "sha256:1" }])],
-  ["a field of another format", JSON.stringify([{ ...releaseOf("1.0.0"), note: "x" }])],
+  [
+    "a digest that is none",
+    JSON.stringify([{ ...sampleRelease("1.0.0"), imageDigest: "sha256:1" }]),
+  ],
+  ["a field of another format", JSON.stringify([{ ...sampleRelease("1.0.0"), note: "x" }])],
 ])("%s is not a record of releases, and is not overwritten", async (_, text) => {
   const file = join(folder, "bad.json");
   await writeFile(file, text);

@@ -18,12 +18,12 @@ import {
   rosterIn,
 } from "../../../support/signedCheckpoints.ts";
 import {
-  bootKeyOf,
-  membersSaid,
+  membersResponse,
   onChain,
   records,
+  sampleBootKey,
   slots,
-  statusBy,
+  statusResponse,
 } from "../../commands/verify/samples.ts";
 
 const rejoined = bootKey("77".repeat(32));
@@ -73,10 +73,10 @@ async function find(
 
 /** The answers of all three members. */
 const everyone = (key: BootKey): readonly MembersResponse[] =>
-  slots.map(() => membersSaid({ 5: key }));
+  slots.map(() => membersResponse({ 5: key }));
 
 test("the contract's boot key counts while no member knows of another", async () => {
-  const { result, actual } = await find(bootKeyOf(5));
+  const { result, actual } = await find(sampleBootKey(5));
   expect(result).toBe("ok");
   expect(actual).toBe("the contract's; 3 of 3 members that answered say so");
 });
@@ -94,10 +94,10 @@ test("a newer boot key counts by the receipt of the entry that names it", async 
 });
 
 test("a boot key that a quorum of the members does not name fails", async () => {
-  const rosters = [membersSaid(), membersSaid(), membersSaid({ 5: rejoined })];
+  const rosters = [membersResponse(), membersResponse(), membersResponse({ 5: rejoined })];
   expect(await find(rejoined, { rosters })).toMatchObject({
     result: "failed",
-    expected: bootKeyOf(5),
+    expected: sampleBootKey(5),
     actual: `${rejoined}; 1 of 3 members that answered say so`,
   });
 });
@@ -105,21 +105,25 @@ test("a boot key that a quorum of the members does not name fails", async () => 
 test("a lying member counts once, however many rows it reports", async () => {
   const [liar] = records;
   if (liar === undefined) return expect.unreachable();
-  const rows = membersSaid();
-  const forged = membersSaid({ 5: rejoined }).filter(({ wallet }) => wallet === member.id);
+  const rows = membersResponse();
+  const forged = membersResponse({ 5: rejoined }).filter(({ wallet }) => wallet === member.id);
   const waiting = forged.map((row) => ({ ...row, role: "pending" }));
   const lie = [...rows, ...waiting, ...waiting];
   // The lying member itself passes, because rows of pending nodes are not compared with the contract's members.
-  const own = checkRoster(liar, { status: answer(statusBy(0)), members: answer(lie) }, onChain);
+  const own = checkRoster(
+    liar,
+    { status: answer(statusResponse(0)), members: answer(lie) },
+    onChain,
+  );
   expect(own.map(({ result }) => result)).not.toContain("failed");
   for (const rosters of [lie, [...forged, ...forged, ...rows]]) {
     const found = await find(rejoined, { rosters: [rosters, rows, rows] });
-    expect(found).toMatchObject({ result: "failed", expected: bootKeyOf(5) });
+    expect(found).toMatchObject({ result: "failed", expected: sampleBootKey(5) });
   }
 });
 
 test("too few responding members are not a quorum, even if they agree", async () => {
-  const failed = await find(bootKeyOf(5), { rosters: everyone(bootKeyOf(5)).slice(1, 2) });
+  const failed = await find(sampleBootKey(5), { rosters: everyone(sampleBootKey(5)).slice(1, 2) });
   expect(failed).toMatchObject({ result: "failed", expected: "one that 2 members name" });
 });
 

@@ -24,10 +24,10 @@ import {
   attestation,
   chainOf,
   cluster,
-  enclaveOf,
+  createAttestationPolicy,
   nonce,
-  presented,
-  standardsOf,
+  openSimulatedEnclave,
+  toPresentedEvidence,
 } from "../../commands/verify/answers.ts";
 
 let simulator: Simulator;
@@ -42,7 +42,10 @@ beforeAll(async () => {
   simulator = await startSimulator({ instances: 2, pccs: true });
   root = readRoot(readFileSync(simulator.attestationRoot));
   chain = chainOf(20, admissionOf(simulator));
-  [enclave, other] = await Promise.all([enclaveOf(simulator), enclaveOf(simulator, 1)]);
+  [enclave, other] = await Promise.all([
+    openSimulatedEnclave(simulator),
+    openSimulatedEnclave(simulator, 1),
+  ]);
   answer = await attestation(enclave, chain, { simulator });
   collateral = collateralIn(answer);
 });
@@ -53,11 +56,11 @@ function collateralIn(given: Attestation): Collateral {
   return attestationSchema.parse(given).collateral ?? expect.unreachable("no collateral");
 }
 
-type Change = Parameters<typeof standardsOf>[2];
+type Change = Parameters<typeof createAttestationPolicy>[2];
 
 async function judge(given: Partial<PresentedEvidence> = {}, change: Change = {}) {
-  const standards = await standardsOf(chain, { root, collateral }, change);
-  return appraise({ ...presented(enclave, answer), ...given }, standards);
+  const standards = await createAttestationPolicy(chain, { root, collateral }, change);
+  return appraise({ ...toPresentedEvidence(enclave, answer), ...given }, standards);
 }
 
 async function failuresOf(given: Partial<PresentedEvidence>, change: Change = {}) {
@@ -320,8 +323,8 @@ test("a platform that lacks updates fails at its TCB status alone", async () => 
 test("a debug machine fails", async () => {
   const debuggable = await startSimulator({ instances: 1, faults: ["debug"] });
   try {
-    const own = await enclaveOf(debuggable);
-    const asked = presented(own, await attestation(own, chain));
+    const own = await openSimulatedEnclave(debuggable);
+    const asked = toPresentedEvidence(own, await attestation(own, chain));
     expect(named(await failuresOf(asked))).toContain("chain of trust: debug attribute");
   } finally {
     await debuggable.stop();

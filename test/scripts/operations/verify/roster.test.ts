@@ -7,10 +7,10 @@ import type {
 import { checkRoster, type NodeResponses } from "../../../../scripts/operations/verify/roster.ts";
 import { addressIn } from "../../../support/signedCheckpoints.ts";
 import {
-  membersSaid,
+  membersResponse,
   onChain,
   records,
-  statusBy,
+  statusResponse,
   stranger,
 } from "../../commands/verify/samples.ts";
 
@@ -19,7 +19,7 @@ const answer = <Value>(value: Value) => ({ kind: "answer", value }) as const;
 const none = { kind: "none", reason: "no answer in 10 ms" } as const;
 
 function find(said: Partial<NodeResponses>, change: Partial<MemberRecord> = {}) {
-  const whole = { status: answer(statusBy(0)), members: answer(membersSaid()), ...said };
+  const whole = { status: answer(statusResponse(0)), members: answer(membersResponse()), ...said };
   return checkRoster({ ...record, ...change }, whole, onChain);
 }
 
@@ -46,20 +46,20 @@ const wrongStatus: readonly (readonly [string, Partial<StatusResponse>])[] = [
 test.each(wrongStatus)(
   "a %s that differs from the contract's fails only that check",
   (check, change) => {
-    const failures = failuresOf({ status: answer(statusBy(0, change)) });
+    const failures = failuresOf({ status: answer(statusResponse(0, change)) });
     expect(failures.map((failure) => failure.check)).toEqual([check]);
   },
 );
 
 const altered = (change: Partial<MembersResponse[number]>): MembersResponse =>
-  membersSaid().map((row) => (row.slot === 5 ? { ...row, ...change } : row));
+  membersResponse().map((row) => (row.slot === 5 ? { ...row, ...change } : row));
 
 test.each<readonly [string, MembersResponse, RegExp]>([
   ["another wallet", altered({ wallet: stranger }), new RegExp(`slot 5, token 6, ${stranger}`)],
   ["another endpoint", altered({ endpoint: "http://10.6.6.6" }), /, http:\/\/10\.6\.6\.6$/],
   ["another instance", altered({ instanceId: "99".repeat(20) }), /instance (99){20}, /],
   ["another token", altered({ tokenId: "7" }), /^slot 5, token 7, /],
-  ["a member less", membersSaid().slice(1), /^2 in slots 1, 5$/],
+  ["a member less", membersResponse().slice(1), /^2 in slots 1, 5$/],
 ])("a roster with %s fails, and the difference is shown", (_what, rows, actual) => {
   const failures = failuresOf({ members: answer(rows) });
   expect(failures.map(({ check }) => check)).toEqual(["members"]);
@@ -67,8 +67,8 @@ test.each<readonly [string, MembersResponse, RegExp]>([
 });
 
 test("a pending node does not count as a member", () => {
-  const [waiting] = membersSaid().map((row) => ({ ...row, slot: 7, role: "pending" }));
-  const rows = [...membersSaid(), ...(waiting === undefined ? [] : [waiting])];
+  const [waiting] = membersResponse().map((row) => ({ ...row, slot: 7, role: "pending" }));
+  const rows = [...membersResponse(), ...(waiting === undefined ? [] : [waiting])];
   expect(failuresOf({ members: answer(rows) })).toEqual([]);
 });
 

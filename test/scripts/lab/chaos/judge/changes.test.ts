@@ -2,32 +2,32 @@ import { expect, test } from "vitest";
 import { createChanges, type Event } from "../../../../../scripts/lab/chaos/judge/changes.ts";
 
 const put = (revision: number, key = "a", value = "1"): Event => ({ revision, key, value });
-/** The answers of several watches, each answer an array of events. */
-const wrongIn = (...watches: readonly (readonly (readonly Event[])[])[]) => {
+/** Takes the responses of several watches; each response is an array of events. */
+const findViolations = (...watches: readonly (readonly (readonly Event[])[])[]) => {
   const changes = createChanges();
-  watches.forEach((answers, nth) => {
+  watches.forEach((responses, nth) => {
     const follower = changes.follow(`watch ${nth}`, 1);
-    for (const events of answers) follower.addEvents(events, 0);
+    for (const events of responses) follower.addEvents(events, 0);
   });
   return changes.wrong;
 };
 
 test("watches pass if all see each revision once, in order, with the same changes", () => {
   const [two, three] = [[put(2), put(2, "b")], [put(3)]];
-  expect(wrongIn([two, three], [[...two, ...three]])).toEqual([]);
+  expect(findViolations([two, three], [[...two, ...three]])).toEqual([]);
 });
 
 test.each([
   ["a gap", [[put(2)], [put(4)]], "watch 0 was told 4 after 2"],
   ["a duplicate", [[put(2)], [put(2), put(3)]], "watch 0 was told 2 after 2"],
-  ["a revision in two answers", [[put(2)], [put(2, "b")]], "watch 0 was told 2 after 2"],
+  ["a revision in two responses", [[put(2)], [put(2, "b")]], "watch 0 was told 2 after 2"],
   ["an older one", [[put(2), put(3), put(2)]], "watch 0 was told 2 after 3"],
-])("%s is detected", (_what, answers, text) => {
-  expect(wrongIn(answers)).toContain(text);
+])("%s is detected", (_what, responses, text) => {
+  expect(findViolations(responses)).toContain(text);
 });
 
 test("two watches that see different changes for one revision are detected", () => {
-  expect(wrongIn([[put(2)]], [[put(2, "a", "other")]])).toEqual([
+  expect(findViolations([[put(2)]], [[put(2, "a", "other")]])).toEqual([
     'watch 1 was told [{"key":"a","value":"other"}] of 2, another [{"key":"a","value":"1"}]',
   ]);
 });

@@ -31,12 +31,12 @@ test("an increment without a response may take effect at any time after its call
     returned: 4,
   };
   expect(findOrderViolations([unknown, early])).toEqual([{ earlier: early, later: unknown }]);
-  const beside = { ...early, returned: 6 };
-  expect(findOrderViolations([unknown, beside])).toEqual([]);
+  const concurrent = { ...early, returned: 6 };
+  expect(findOrderViolations([unknown, concurrent])).toEqual([]);
 });
 
 /**
- * Calls whose order follows from their answers, at random times: increments by different amounts, and reads of values
+ * Calls whose order follows from their responses, at random times: increments by different amounts, and reads of values
  * that existed. Half of all such histories are not linearizable.
  */
 const history = fc
@@ -70,7 +70,7 @@ const history = fc
   });
 
 /** The input for the general search: an increment by its amount. All calls are answered in the end. */
-function operationOf({
+function toCounterOperation({
   kind,
   before,
   after,
@@ -87,7 +87,7 @@ function operationOf({
 test("the counter check agrees with the general linearizability search", () => {
   fc.assert(
     fc.property(history, (placed) => {
-      const { linearizable } = checkLinearizable(counterModel, placed.map(operationOf));
+      const { linearizable } = checkLinearizable(counterModel, placed.map(toCounterOperation));
       return (findOrderViolations(placed).length === 0) === linearizable;
     }),
     { numRuns: 3_000 },

@@ -4,7 +4,7 @@ import {
   describeAvailability,
 } from "../../../../../scripts/lab/chaos/judge/deploymentHistory.ts";
 import { judge } from "../../../../../scripts/lab/chaos/judge/judge.ts";
-import { good } from "./history.ts";
+import { validEvidence } from "./history.ts";
 
 const requests = [true, true, false, true].map((answered, atNs) => ({ atNs, answered }));
 const deployment = { wanted: 2, running: 2, left: [], unasked: [], requests };
@@ -12,7 +12,7 @@ const deployment = { wanted: 2, running: 2, left: [], unasked: [], requests };
 test("an extra replica, a missing replica and leftover containers are violations", () => {
   expect(checkDeployment(deployment)).toEqual({ violations: [], unknown: [] });
   const broken = { ...deployment, running: 3, left: ["shop/1-0 abc"] };
-  expect(judge({ ...good, deployment: broken }).findings.map(({ text }) => text)).toEqual([
+  expect(judge({ ...validEvidence, deployment: broken }).findings.map(({ text }) => text)).toEqual([
     "3 of it run in the end, not 2",
     "shop/1-0 abc was left behind",
   ]);

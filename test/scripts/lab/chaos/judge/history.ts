@@ -27,22 +27,22 @@ const operation: Operation = {
 
 type Times = readonly [invokedMs: number, completedMs: number];
 
-export function increment(by: number, [from, to]: Times, given: Partial<Operation>): Operation {
+export function increment(by: number, [from, to]: Times, overrides: Partial<Operation>): Operation {
   const times = { invokedNs: from * ms, askedNs: from * ms, completedNs: to * ms };
-  return { ...operation, id: by, by, key: `key-${by}`, ...times, ...given };
+  return { ...operation, id: by, by, key: `key-${by}`, ...times, ...overrides };
 }
 
-export function read(id: number, [from, to]: Times, given: Partial<Operation>): Operation {
+export function read(id: number, [from, to]: Times, overrides: Partial<Operation>): Operation {
   const times = { invokedNs: from * ms, askedNs: from * ms, completedNs: to * ms };
-  return { ...operation, id, kind: "read", ...times, ...given };
+  return { ...operation, id, kind: "read", ...times, ...overrides };
 }
 
-export function entry(index: number, given: Partial<LogEntry>): LogEntry {
-  const kind = given.count === undefined ? "mark" : "command";
-  return { index, term: 1, kind, hash: `hash-${index}`, count: null, ...given };
+export function entry(index: number, overrides: Partial<LogEntry>): LogEntry {
+  const kind = overrides.count === undefined ? "mark" : "command";
+  return { index, term: 1, kind, hash: `hash-${index}`, count: null, ...overrides };
 }
 
-export function strike(given: Partial<FaultRecord>): FaultRecord {
+export function faultRecord(overrides: Partial<FaultRecord>): FaultRecord {
   return {
     number: 1,
     name: "kill",
@@ -58,14 +58,14 @@ export function strike(given: Partial<FaultRecord>): FaultRecord {
     detail: null,
     skipped: null,
     unhealed: null,
-    ...given,
+    ...overrides,
   };
 }
 
 const checkpoint = { index: 4, logRoot: "0x11", stateHash: "0x22" };
 const final = { appliedIndex: 6, value: 35, checkpoint };
 
-export const emptyBooks: JobRecords = {
+export const emptyJobRecords: JobRecords = {
   chainNow: 0,
   nowMs: 0,
   totals: null,
@@ -76,7 +76,7 @@ export const emptyBooks: JobRecords = {
 };
 
 /** Increments by 2, by 3 (as entry 4, and again as entry 5 after a retry) and by 30, with reads between them. */
-export const good: Evidence = {
+export const validEvidence: Evidence = {
   operations: [
     increment(2, [0, 10], { value: 2, index: 3 }),
     read(1_001, [12, 14], { value: 2, index: 3 }),
@@ -98,7 +98,7 @@ export const good: Evidence = {
   longReads: [],
   flags: [],
   deployment: null,
-  jobs: { created: [], claims: [], submissions: [], endings: [], books: emptyBooks },
+  jobs: { created: [], claims: [], submissions: [], endings: [], books: emptyJobRecords },
   strikes: [],
   entries: [
     entry(1, { kind: "term-start" }),
@@ -122,12 +122,16 @@ export const good: Evidence = {
 };
 
 /** The same evidence with one operation changed. */
-export function withOperation(id: number, given: Partial<Operation>): Evidence {
-  const operations = good.operations.map((each) => (each.id === id ? { ...each, ...given } : each));
-  return { ...good, operations };
+export function withOperation(id: number, overrides: Partial<Operation>): Evidence {
+  const operations = validEvidence.operations.map((each) =>
+    each.id === id ? { ...each, ...overrides } : each,
+  );
+  return { ...validEvidence, operations };
 }
 
-export function withEntry(index: number, given: Partial<LogEntry>): Evidence {
-  const entries = good.entries.map((each) => (each.index === index ? { ...each, ...given } : each));
-  return { ...good, entries };
+export function withEntry(index: number, overrides: Partial<LogEntry>): Evidence {
+  const entries = validEvidence.entries.map((each) =>
+    each.index === index ? { ...each, ...overrides } : each,
+  );
+  return { ...validEvidence, entries };
 }

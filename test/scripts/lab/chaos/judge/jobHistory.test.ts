@@ -10,7 +10,7 @@ import {
   type JobHistory,
   type JobRecords,
 } from "../../../../../scripts/lab/chaos/judge/jobHistory.ts";
-import { emptyBooks } from "./history.ts";
+import { emptyJobRecords } from "./history.ts";
 
 const [creator, worker] = ["0xc1", "0xa1"];
 const claim = (fence: number, invoked: number, job = "j1"): JobClaim => {
@@ -23,7 +23,7 @@ const job = (given: Partial<Job>) =>
 
 /** One finished job, and one that waits. */
 const books: JobRecords = {
-  ...emptyBooks,
+  ...emptyJobRecords,
   chainNow: 10,
   nowMs: 10_000,
   totals: { ...noTotals, jobs: 2, attempts: 1, byStatus: { confirmed: 1, open: 1 } },

@@ -1,19 +1,27 @@
 import { expect, test } from "vitest";
 import type { Evidence } from "../../../../../scripts/lab/chaos/judge/evidence.ts";
 import { judge } from "../../../../../scripts/lab/chaos/judge/judge.ts";
-import { entry, good, increment, read, strike, withEntry, withOperation } from "./history.ts";
+import {
+  entry,
+  faultRecord,
+  increment,
+  read,
+  validEvidence,
+  withEntry,
+  withOperation,
+} from "./history.ts";
 
 const findingsOf = (evidence: Evidence) =>
   judge(evidence).findings.map(({ check, text }) => `${check}: ${text}`);
 
 test("a linearizable run passes every check", () => {
-  const { checks, findings, unknown } = judge(good);
+  const { checks, findings, unknown } = judge(validEvidence);
   expect([...findings, ...unknown]).toEqual([]);
   expect(checks).toHaveLength(19);
 });
 
 test("an acknowledged write that is in no log is lost", () => {
-  const evidence = { ...good, operations: [increment(9, [0, 5], { value: 9, index: 3 })] };
+  const evidence = { ...validEvidence, operations: [increment(9, [0, 5], { value: 9, index: 3 })] };
   expect(findingsOf(evidence)).toContain(
     "no acknowledged write lost: write 9 (by 9, acknowledged at 3) is in no log",
   );
@@ -49,7 +57,7 @@ test("an increment that was applied twice is a violation", () => {
 
 test("two increments from the same value are a lost update", () => {
   const twice = increment(4, [30, 35], { value: 6, index: 7 });
-  const evidence = { ...good, operations: [...good.operations, twice] };
+  const evidence = { ...validEvidence, operations: [...validEvidence.operations, twice] };
   expect(findingsOf(evidence)).toContain(
     "linearizable: two increments took the same step: operation 3 (increment to 5) ended before operation 4 (increment to 6) began",
   );
@@ -62,24 +70,28 @@ test("a write that was definitely rejected must not be applied", () => {
 });
 
 test("an entry that no client requested is a violation", () => {
-  const operations = good.operations.filter(({ id }) => id !== 30);
-  expect(findingsOf({ ...good, operations })).toContain(
+  const operations = validEvidence.operations.filter(({ id }) => id !== 30);
+  expect(findingsOf({ ...validEvidence, operations })).toContain(
     "each write at most once: entry 6 adds 30, which nobody asked for",
   );
 });
 
 test("a repeated request gets the first response and is not applied again", () => {
   const again = increment(2, [94, 98], { id: 77, kind: "repeat", value: 2, index: 3 });
-  expect(findingsOf({ ...good, operations: [...good.operations, again] })).toEqual([]);
+  expect(
+    findingsOf({ ...validEvidence, operations: [...validEvidence.operations, again] }),
+  ).toEqual([]);
   const anew = { ...again, value: 37, index: 7 };
-  expect(findingsOf({ ...good, operations: [...good.operations, anew] })).toEqual([
-    "no acknowledged write lost: write 77 (by 2) was acknowledged at 7 with 37, but the log has it at 3 with 2",
-  ]);
+  expect(findingsOf({ ...validEvidence, operations: [...validEvidence.operations, anew] })).toEqual(
+    [
+      "no acknowledged write lost: write 77 (by 2) was acknowledged at 7 with 37, but the log has it at 3 with 2",
+    ],
+  );
 });
 
 test("nodes whose logs differ are named", () => {
   const conflicts = [{ index: 4, nodes: [0, 2], what: "hash aa and bb" }] as const;
-  expect(findingsOf({ ...good, conflicts })).toEqual([
+  expect(findingsOf({ ...validEvidence, conflicts })).toEqual([
     "logs equal: nodes 1 and 3 differ at 4: hash aa and bb",
   ]);
 });
@@ -91,9 +103,10 @@ test("a term that decreases along the log is a violation", () => {
 });
 
 test("a node that ends with a different state or checkpoint, or lags behind, is named", () => {
-  const [first, second, third] = good.finals;
+  const [first, second, third] = validEvidence.finals;
   if (first === undefined || second === undefined || third === undefined) throw new Error("three");
-  const finalsAre = (...finals: typeof good.finals) => findingsOf({ ...good, finals });
+  const finalsAre = (...finals: typeof validEvidence.finals) =>
+    findingsOf({ ...validEvidence, finals });
   expect(finalsAre(first, { ...second, value: 34 }, third)).toEqual([
     "states equal: node2 ends with 34, not 35",
   ]);
@@ -107,50 +120,56 @@ test("a node that ends with a different state or checkpoint, or lags behind, is 
 });
 
 test("two leaders in one term are a violation, even if they are two boots of one node", () => {
-  const elections = [...good.elections, { node: "node3", boot: "19", term: 2 }];
-  expect(findingsOf({ ...good, elections })).toEqual([
+  const elections = [...validEvidence.elections, { node: "node3", boot: "19", term: 2 }];
+  expect(findingsOf({ ...validEvidence, elections })).toEqual([
     "one leader a term: term 2: node2 (18) and node3 (19)",
   ]);
-  const boots = [...good.elections, { node: "node2", boot: "20", term: 2 }];
-  expect(findingsOf({ ...good, elections: boots })).toEqual([
+  const boots = [...validEvidence.elections, { node: "node2", boot: "20", term: 2 }];
+  expect(findingsOf({ ...validEvidence, elections: boots })).toEqual([
     "one leader a term: term 2: node2 (18) and node2 (20)",
   ]);
 });
 
 test("a term that the chain skips or repeats is caught", () => {
-  expect(findingsOf({ ...good, mandates: [1, 3] })).toEqual([
+  expect(findingsOf({ ...validEvidence, mandates: [1, 3] })).toEqual([
     "mandates in order on-chain: 2 was to begin, not 3",
   ]);
 });
 
 test("a node that exits for a broken invariant is a violation, and a replaced one is not", () => {
-  const endings = [...good.endings, { node: "node1", exitCode: 70, why: "two logs differ" }];
-  expect(findingsOf({ ...good, endings })).toEqual([
+  const endings = [
+    ...validEvidence.endings,
+    { node: "node1", exitCode: 70, why: "two logs differ" },
+  ];
+  expect(findingsOf({ ...validEvidence, endings })).toEqual([
     "no node gave up: node1 ended with exit code 70: two logs differ",
   ]);
 });
 
 test("a write outage during a fault that must be invisible to clients is a violation", () => {
-  const during = strike({ startedNs: 0, healNs: 20e9, healedNs: 20e9, affected: [1] });
-  const quiet = { ...good, strikes: [{ ...during, name: "chain-stop", writesGoOn: true }] };
+  const during = faultRecord({ startedNs: 0, healNs: 20e9, healedNs: 20e9, affected: [1] });
+  const quiet = {
+    ...validEvidence,
+    strikes: [{ ...during, name: "chain-stop", writesGoOn: true }],
+  };
   expect(findingsOf(quiet)).toEqual([
     "writes go on where promised: fault 1, chain-stop: no write for 20.0 s",
   ]);
-  expect(findingsOf({ ...good, strikes: [during] })).toEqual([]);
+  expect(findingsOf({ ...validEvidence, strikes: [during] })).toEqual([]);
 });
 
 test("a write outage that starts during an invisible fault and outlasts it is a violation", () => {
-  const during = strike({ startedNs: 45e6, healNs: 2e9, healedNs: 2e9, writesGoOn: true });
+  const during = faultRecord({ startedNs: 45e6, healNs: 2e9, healedNs: 2e9, writesGoOn: true });
   const late = increment(40, [100, 9_000], { value: 75, index: 7 });
-  const operations = [...good.operations, late];
-  const entries = [...good.entries, entry(7, { count: 75 })];
-  expect(findingsOf({ ...good, operations, entries, strikes: [during] })).toContain(
+  const operations = [...validEvidence.operations, late];
+  const entries = [...validEvidence.entries, entry(7, { count: 75 })];
+  expect(findingsOf({ ...validEvidence, operations, entries, strikes: [during] })).toContain(
     "writes go on where promised: fault 1, kill: no write for 9.0 s",
   );
 });
 
 test("a cluster that does not recover is a violation", () => {
-  expect(findingsOf({ ...good, stuck: "after kill: node1: recovering" })).toEqual([
+  expect(findingsOf({ ...validEvidence, stuck: "after kill: node1: recovering" })).toEqual([
     "well again after each fault: after kill: node1: recovering",
   ]);
 });
@@ -159,7 +178,10 @@ test("only the first findings of a check are listed, and the rest are counted", 
   const reads = Array.from({ length: 9 }, (_, at) =>
     read(2_000 + at, [95, 99], { kind: "local-read", value: 1, index: 3 }),
   );
-  const found = findingsOf({ ...good, operations: [...good.operations, ...reads] });
+  const found = findingsOf({
+    ...validEvidence,
+    operations: [...validEvidence.operations, ...reads],
+  });
   expect(found).toHaveLength(6);
   expect(found.at(-1)).toBe("reads show a state there was: and 4 more");
 });
@@ -171,7 +193,7 @@ test("a read at an old revision may be refused, but must not lack keys", () => {
     { ...read, error: "11" },
     { ...read, counts: [2_048, 1_920] },
   ];
-  expect(judge({ ...good, longReads }).findings).toEqual([
+  expect(judge({ ...validEvidence, longReads }).findings).toEqual([
     {
       check: "reads at old revisions have all keys",
       text: "node2 returned 1920 of the 2048 keys at revision 40",

@@ -6,19 +6,19 @@ import {
   decideVerdict,
   describeJudgement,
 } from "../../../../../scripts/lab/chaos/report/summary.ts";
-import { good, increment, read, strike } from "./history.ts";
+import { faultRecord, increment, read, validEvidence } from "./history.ts";
 
 const timeout = { unseen: "client.timeout" };
 
 /** @returns what remains unknown about a run without violations */
 function unknownIn(given: Partial<Evidence>): readonly string[] {
-  const { findings, unknown } = judge({ ...good, ...given });
+  const { findings, unknown } = judge({ ...validEvidence, ...given });
   expect(findings).toEqual([]);
   return unknown.map(({ check, text }) => `${check}: ${text}`);
 }
 
 test("an unreachable node is reported as unknown, with the reason", () => {
-  const [first, ...others] = good.finals;
+  const [first, ...others] = validEvidence.finals;
   if (first === undefined) throw new Error("there are three");
   expect(unknownIn({ finals: [{ node: "node1", ...timeout }, ...others] })).toEqual([
     "states equal: node1 did not report its state (client.timeout)",
@@ -29,8 +29,10 @@ test("an unreachable node is reported as unknown, with the reason", () => {
 });
 
 test("a lagging node's state is unknown if the cluster has no leader", () => {
-  const finals = good.finals.map((final, at) => (at === 2 ? { ...final, appliedIndex: 5 } : final));
-  const { findings, unknown } = judge({ ...good, finals, stuck: "after kill: no leader" });
+  const finals = validEvidence.finals.map((final, at) =>
+    at === 2 ? { ...final, appliedIndex: 5 } : final,
+  );
+  const { findings, unknown } = judge({ ...validEvidence, finals, stuck: "after kill: no leader" });
   expect(findings.map(({ check }) => check)).toEqual(["well again after each fault"]);
   expect(unknown).toContainEqual({
     check: "states equal",
@@ -39,22 +41,25 @@ test("a lagging node's state is unknown if the cluster has no leader", () => {
 });
 
 test("an acknowledged write may be in the part of a log that was not read", () => {
-  const operations = [...good.operations, increment(9, [96, 120], { value: 44, index: 7 })];
+  const operations = [
+    ...validEvidence.operations,
+    increment(9, [96, 120], { value: 44, index: 7 }),
+  ];
   const why = "the log of node 3 could not be read to its end (client.timeout)";
   expect(unknownIn({ operations, unread: [{ node: 2, ...timeout }] })).toEqual([
     `no acknowledged write lost: 1 of the acknowledged writes, as of entry 7 or later: ${why}`,
     `each write at most once: what entries from 7 on did: ${why}`,
     `logs equal: ${why}`,
   ]);
-  expect(judge({ ...good, operations }).findings).toHaveLength(1);
+  expect(judge({ ...validEvidence, operations }).findings).toHaveLength(1);
 });
 
 test("entries after a gap in the log are reported as unchecked", () => {
-  const entries = good.entries.filter(({ index }) => index !== 6);
+  const entries = validEvidence.entries.filter(({ index }) => index !== 6);
   const gap = entries.filter(({ index }) => index !== 5);
   const told = unknownIn({
-    entries: [...gap, { ...good.entries[5], index: 6 } as (typeof entries)[number]],
-    operations: good.operations.filter(({ id }) => id !== 30),
+    entries: [...gap, { ...validEvidence.entries[5], index: 6 } as (typeof entries)[number]],
+    operations: validEvidence.operations.filter(({ id }) => id !== 30),
   });
   expect(told).toEqual([
     "each write at most once: what entries from 5 on did: no node showed entry 5",
@@ -72,8 +77,8 @@ test("revisions that the watches did not receive are unknown, not violations", (
     returned: 2,
   };
   const lease = { name: "lease 1", keys: ["a"], keptUntil: 5 };
-  const store = { ...good.store, operations: [answered], leases: [lease] };
-  expect(judge({ ...good, store }).findings).toHaveLength(2);
+  const store = { ...validEvidence.store, operations: [answered], leases: [lease] };
+  expect(judge({ ...validEvidence, store }).findings).toHaveLength(2);
   const watchGap = "the watch of node2 received events up to revision 0 of 9";
   expect(unknownIn({ store: { ...store, watchGap } })).toEqual([
     `transactions linearizable: 1 of the transactions, after revision 0, which no watch reported: ${watchGap}`,
@@ -83,13 +88,13 @@ test("revisions that the watches did not receive are unknown, not violations", (
 });
 
 test("delays on an overloaded machine are unknown, not violations", () => {
-  const fault = strike({ startedNs: 10e9, healNs: 20e9, healedNs: 20e9, writesGoOn: true });
+  const fault = faultRecord({ startedNs: 10e9, healNs: 20e9, healedNs: 20e9, writesGoOn: true });
   const run = { strikes: [fault], stuck: "after kill: node1 does not answer" };
   const spans = (share: number) =>
     [0, 1, 2].map((at) => {
       return { fromNs: at * 10e9, toNs: (at + 1) * 10e9, waitedNs: share * 10e9 };
     });
-  expect(judge({ ...good, ...run, processor: spans(0.3) }).findings).toHaveLength(2);
+  expect(judge({ ...validEvidence, ...run, processor: spans(0.3) }).findings).toHaveLength(2);
   const why =
     "the machine was too busy to tell: meanwhile chaos itself waited 80 % of the time for a processor";
   expect(unknownIn({ ...run, processor: spans(0.8) })).toEqual([
@@ -100,7 +105,7 @@ test("delays on an overloaded machine are unknown, not violations", () => {
 });
 
 test("recovery is unknown after a fault that could not be healed", () => {
-  const strikes = [strike({ name: "chain-stop", unhealed: "anvil did not start" })];
+  const strikes = [faultRecord({ name: "chain-stop", unhealed: "anvil did not start" })];
   expect(unknownIn({ strikes, stuck: "after chain-stop: anvil did not start" })).toContain(
     "well again after each fault: chain-stop could not be healed: anvil did not start",
   );
@@ -113,14 +118,18 @@ test("the mandate check is unknown if the chain is unreachable", () => {
 });
 
 test("an unknown result is reported as neither passed nor failed", () => {
-  const judgement = judge({ ...good, mandates: timeout });
+  const judgement = judge({ ...validEvidence, mandates: timeout });
   expect(decideVerdict(judgement)).toBe("unknown");
   const lines = describeJudgement(judgement);
   expect(lines.filter((line) => line.startsWith("  NOT KNOWN"))).toHaveLength(1);
   expect(lines.join("\n")).not.toMatch(/VIOLATED|FAILED|PASSED/);
-  expect(decideVerdict(judge(good))).toBe("passed");
+  expect(decideVerdict(judge(validEvidence))).toBe("passed");
   const wrong = read(2_000, [95, 99], { kind: "local-read", value: 1, index: 3 });
-  const both = judge({ ...good, mandates: timeout, operations: [...good.operations, wrong] });
+  const both = judge({
+    ...validEvidence,
+    mandates: timeout,
+    operations: [...validEvidence.operations, wrong],
+  });
   expect(decideVerdict(both)).toBe("failed");
   expect(describeJudgement(both).join("\n")).toMatch(/VIOLATED.*FAILED:.*Not everything/s);
 });

@@ -6,7 +6,7 @@ import {
   measureAvailability,
   measureRecoveries,
 } from "../../../../../scripts/lab/chaos/report/tally.ts";
-import { increment, read, strike } from "../judge/history.ts";
+import { faultRecord, increment, read } from "../judge/history.ts";
 
 const second = 1_000;
 const operations = [
@@ -16,7 +16,7 @@ const operations = [
   increment(3, [2_400, 2_500], { value: 6, index: 5, node: 1 }),
   increment(4, [2_600, 2_700], { value: 10, index: 6, node: 0 }),
 ];
-const killed = strike({
+const killed = faultRecord({
   startedNs: 1e9,
   healNs: 2.55e9,
   healedNs: 2.6e9,
