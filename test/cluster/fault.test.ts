@@ -6,7 +6,7 @@ import type { ClockStatus } from "../../node/src/runtime/clock/clusterClock.ts";
 import { createLayout } from "../../scripts/target/layout.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { readRecord } from "../../scripts/target/record.ts";
-import { findLeader, startFaultCluster } from "../scripts/commands/fault/struck.ts";
+import { findLeader, startFaultCluster } from "../scripts/commands/fault/faultCluster.ts";
 import { increment } from "../scripts/commands/start/command.ts";
 import { getJson, type Status } from "../support/clients.ts";
 

@@ -1,6 +1,10 @@
 /** `dstack-cluster fault` as a person runs it, against a cluster of containers. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type FaultResult, findLeader, parseNodeRows } from "../scripts/commands/fault/struck.ts";
+import {
+  type FaultResult,
+  findLeader,
+  parseNodeRows,
+} from "../scripts/commands/fault/faultCluster.ts";
 import { increment, runScript } from "../scripts/commands/start/command.ts";
 import { failureScripts, runFailureScript } from "../scripts/failures/run.ts";
 import { openProject, type Project } from "./project.ts";

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { createLayout } from "../../../scripts/target/layout.ts";
 import { findBasePort } from "../../../scripts/target/ports.ts";
 import { readRecord } from "../../../scripts/target/record.ts";
-import { findLeader, startFaultCluster } from "../../scripts/commands/fault/struck.ts";
+import { findLeader, startFaultCluster } from "../../scripts/commands/fault/faultCluster.ts";
 import { increment, runScript } from "../../scripts/commands/start/command.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 

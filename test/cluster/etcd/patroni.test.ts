@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { findBasePort } from "../../../scripts/target/ports.ts";
-import { startFaultCluster } from "../../scripts/commands/fault/struck.ts";
+import { startFaultCluster } from "../../scripts/commands/fault/faultCluster.ts";
 import { createDatabases, type Databases, findPrograms, type Programs } from "./databases.ts";
 
 const programs = findPrograms();

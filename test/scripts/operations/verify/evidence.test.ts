@@ -28,7 +28,7 @@ import {
   nonce,
   openSimulatedEnclave,
   toPresentedEvidence,
-} from "../../commands/verify/answers.ts";
+} from "../../commands/verify/attestations.ts";
 
 let simulator: Simulator;
 let enclave: Enclave;
