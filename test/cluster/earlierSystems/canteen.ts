@@ -54,7 +54,10 @@ export const canteen: readonly Row[] = [
   row(
     "C4",
     "a member's memory is published encrypted, and still counts",
-    elsewhere("test/node/services/deployments/deployments.test.ts", "keep their capacity sealed"),
+    elsewhere(
+      "test/node/services/deployments/deployments.test.ts",
+      "members with sealed capacity get only as many replicas as fit",
+    ),
   ),
   row("C5", "its four variables configure a node", async () => {
     expect(logOf(third)).toContain("BLOCKCHAIN_PROVIDER: read as RPC_URLS");
@@ -76,7 +79,10 @@ export const canteen: readonly Row[] = [
       expect(await read("/members")).toEqual(having({ wallet, endpoint: urlOf(third) }));
     },
     elsewhere("test/node/config/aliases.test.ts", "options win over variables"),
-    elsewhere("test/node/services/deployments/member/engine.test.ts", "that is told to lend"),
+    elsewhere(
+      "test/node/services/deployments/member/engine.test.ts",
+      "a member with 1024 MB that is configured to lend %j lends %i",
+    ),
   ),
   row(
     "C8",
@@ -149,8 +155,14 @@ export const canteen: readonly Row[] = [
       };
       expect(await diagnoses("nonsense")).toEqual(having(wrong));
     },
-    elsewhere("test/node/config/config.test.ts", "all problems come at once"),
-    elsewhere("test/scripts/operations/doctor/local.test.ts", "a socket without an engine is ill"),
+    elsewhere(
+      "test/node/config/config.test.ts",
+      "all problems are reported together, each with what was wrong and what was expected",
+    ),
+    elsewhere(
+      "test/scripts/operations/doctor/local.test.ts",
+      "a socket without an engine fails the check, with its path",
+    ),
     elsewhere("test/cluster/deploy.test.ts", "doctor reports each failed check"),
   ),
   row("C17", "debug logging adds lines", async () => {

@@ -187,7 +187,7 @@ export const distributedCounter: readonly Row[] = [
     },
     elsewhere(
       "test/scripts/operations/doctor/local.test.ts",
-      "processes that the record has forgotten",
+      "processes missing from the record are reported as ended",
     ),
   ),
 ];

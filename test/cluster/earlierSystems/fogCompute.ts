@@ -259,7 +259,7 @@ export const fogCompute: readonly Row[] = [
     },
     elsewhere(
       "test/scripts/operations/worker/device/policy.test.ts",
-      "it is free only after a calm minute",
+      "a device is free only after a calm minute, and gives back jobs that waited too long, for any readings",
     ),
     elsewhere("test/cluster/jobs/workflows.ts", "a browser renders a picture for the cluster"),
   ),

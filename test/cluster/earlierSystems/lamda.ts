@@ -269,11 +269,11 @@ export const lamda: readonly Row[] = [
     },
     elsewhere(
       "test/scripts/operations/doctor/database.test.ts",
-      "a database is ill if members could not write",
+      "a database fails the check if members could not write their mirror there",
     ),
     elsewhere(
       "test/scripts/operations/doctor/chain.test.ts",
-      "one that lags, and one that refuses calls",
+      "an endpoint that lags or refuses calls is a warning",
     ),
   ),
   row(

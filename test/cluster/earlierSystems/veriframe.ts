@@ -357,7 +357,10 @@ export const veriframe: readonly Row[] = [
   row(
     "V30",
     "jobs have tests",
-    elsewhere("test/node/services/jobs/jobs.test.ts", "a job goes to a worker by itself"),
+    elsewhere(
+      "test/node/services/jobs/jobs.test.ts",
+      "a job is offered to a worker automatically, and is confirmed and counted once",
+    ),
   ),
   row(
     "V31",
