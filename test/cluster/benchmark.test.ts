@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { getJson } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
 
-type Shown = {
+type BenchmarkStatus = {
   readonly running: { readonly id: string } | null;
   readonly last: { readonly id: string; readonly writes: { readonly count: number } } | null;
 };
@@ -12,17 +12,18 @@ const patience = { timeout: 60_000 };
 const cluster = useCluster();
 
 const url = (position: number) => cluster.nodes[position]?.url ?? "";
-const shown = (position: number) => getJson<Shown>(`${url(position)}/api/v1/benchmark`);
+const fetchBenchmark = (position: number) =>
+  getJson<BenchmarkStatus>(`${url(position)}/api/v1/benchmark`);
 
-async function begin(position: number): Promise<string> {
+async function startBenchmark(position: number): Promise<string> {
   const response = await fetch(`${url(position)}/api/v1/benchmark/start`, { method: "POST" });
   expect(response.status).toBe(200);
   const { id } = (await response.json()) as { readonly id: string };
-  await expect.poll(() => keysAt(position), patience).toBeGreaterThan(0);
+  await expect.poll(() => countKeys(position), patience).toBeGreaterThan(0);
   return id;
 }
 
-async function keysAt(position: number): Promise<number> {
+async function countKeys(position: number): Promise<number> {
   const [from, to] = ["/", "0"].map((end) => btoa(`dstack-cluster/benchmark/keys${end}`));
   const body = JSON.stringify({ key: from, range_end: to, count_only: true });
   const response = await fetch(`${url(position)}/v3/kv/range`, { method: "POST", body });
@@ -32,25 +33,25 @@ async function keysAt(position: number): Promise<number> {
 test("a benchmark survives a leader failure, and ends even if the measuring member is lost", async () => {
   const leading = await leaderPosition(cluster);
   const [one, other] = [0, 1, 2].filter((position) => position !== leading) as [number, number];
-  const outlived = await begin(one);
+  const firstId = await startBenchmark(one);
   await cluster.kill(leading, "SIGKILL");
   await expect
-    .poll(() => shown(one), patience)
+    .poll(() => fetchBenchmark(one), patience)
     .toMatchObject({
       running: null,
-      last: { id: outlived },
+      last: { id: firstId },
     });
-  expect(await keysAt(one)).toBe(0);
+  expect(await countKeys(one)).toBe(0);
   await cluster.restart(leading);
   await cluster.waitUntilServing(60_000);
 
-  await begin(one);
+  await startBenchmark(one);
   await cluster.kill(one, "SIGKILL");
   await expect
-    .poll(() => shown(other), patience)
+    .poll(() => fetchBenchmark(other), patience)
     .toMatchObject({
       running: null,
-      last: { id: outlived },
+      last: { id: firstId },
     });
-  expect(await keysAt(other)).toBe(0);
+  expect(await countKeys(other)).toBe(0);
 });

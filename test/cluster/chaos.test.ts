@@ -16,13 +16,13 @@ import { startProcesses } from "../../scripts/lab/processes/start.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 
 const seed = 1;
-const bearable = allFaults.filter(({ beyond }) => beyond !== true);
+const tolerableFaults = allFaults.filter(({ beyond }) => beyond !== true);
 const nodeEnvironment = { ...chaosEnvironment, SNAPSHOT_EVERY: "500" };
 const never = new AbortController().signal;
 
 describe.each([
-  { nodeCount: 3, faults: bearable.filter(({ nodesMin }) => nodesMin <= 3) },
-  { nodeCount: 5, faults: bearable.filter(({ nodesMin }) => nodesMin > 3) },
+  { nodeCount: 3, faults: tolerableFaults.filter(({ nodesMin }) => nodesMin <= 3) },
+  { nodeCount: 5, faults: tolerableFaults.filter(({ nodesMin }) => nodesMin > 3) },
 ])("$nodeCount nodes", ({ nodeCount, faults }) => {
   let dataDir: string;
   let subject: ClusterUnderTest;
@@ -64,9 +64,9 @@ describe.each([
     writeReport(dataDir, { ...done, judgement, seed, nodes, schedule, notes: [] });
     const { findings, unknown } = judgement;
     expect({ findings, unknown }, `kept in ${dataDir}`).toEqual({ findings: [], unknown: [] });
-    expect(notStruck(done)).toEqual(missingFrom(faults, subject));
-    expect(namesOf(schedule.map(({ fault }) => fault)).toSorted()).toEqual(
-      namesOf(faults).toSorted(),
+    expect(listSkippedFaults(done)).toEqual(listUnsupportedFaults(faults, subject));
+    expect(getNames(schedule.map(({ fault }) => fault)).toSorted()).toEqual(
+      getNames(faults).toSorted(),
     );
     expect(done.evidence.strikes).toHaveLength(schedule.length);
     failed = false;
@@ -74,17 +74,17 @@ describe.each([
 });
 
 /** The skipped faults. Only those that this machine cannot cause may be skipped. */
-function notStruck({ evidence }: Run): readonly string[] {
+function listSkippedFaults({ evidence }: Run): readonly string[] {
   return evidence.strikes.filter(({ skipped }) => skipped !== null).map(({ name }) => name);
 }
 
-function missingFrom(
+function listUnsupportedFaults(
   faults: readonly Fault[],
   { unsupported: lacks }: ClusterUnderTest,
 ): readonly string[] {
-  return namesOf(faults.filter(({ needs }) => needs.some((ability) => lacks.has(ability))));
+  return getNames(faults.filter(({ needs }) => needs.some((ability) => lacks.has(ability))));
 }
 
-function namesOf(faults: readonly Fault[]): readonly string[] {
+function getNames(faults: readonly Fault[]): readonly string[] {
   return faults.map(({ name }) => name);
 }

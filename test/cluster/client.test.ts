@@ -21,12 +21,12 @@ test("a command is applied once and returns its first response if the leader die
     await cluster.kill(leader, "SIGKILL");
     throw new TypeError("the connection was cut off");
   };
-  const client = createClient({ members: [urlOf(leader)], fetch: fetchOnce });
-  const raised = await client.service<typeof counter>().call("POST /increment");
-  expect(raised).toEqual(lost);
-  expect(raised.value).toBe(before.value + 1);
+  const client = createClient({ members: [getUrl(leader)], fetch: fetchOnce });
+  const incremented = await client.service<typeof counter>().call("POST /increment");
+  expect(incremented).toEqual(lost);
+  expect(incremented.value).toBe(before.value + 1);
   const after = await client.service<typeof counter>().call("GET /counter");
-  expect(after.value).toBe(raised.value);
+  expect(after.value).toBe(incremented.value);
   await cluster.restart(leader);
   await cluster.waitUntilServing(60_000);
 });
@@ -43,14 +43,14 @@ test("a watch delivers each change once and in order while its member is killed"
       await client.call("PUT /flags/:name", { params: { name }, body: { on: true } });
     }
   })();
-  const told: unknown[] = [];
+  const received: unknown[] = [];
   for await (const { rows, changes } of watch) {
-    told.push(...changes.map(({ id, row }) => [id, row?.version]));
+    received.push(...changes.map(({ id, row }) => [id, row?.version]));
     if (rows.size === names.length) break;
   }
   await writing;
   // A flag that was set twice would have a higher version.
-  expect(told).toEqual(names.map((name) => [name, 1]));
+  expect(received).toEqual(names.map((name) => [name, 1]));
   await cluster.restart(leader);
   await cluster.waitUntilServing(60_000);
 });
@@ -79,23 +79,23 @@ test("pages of any origin can read and watch, and a member's own pages can also 
   const inPage = (calls: string) =>
     page.evaluate(`(async () => {
       const { createClient } = await import("${origin}/client/index.js");
-      const client = createClient({ members: ["${urlOf(1)}"] }).service();
+      const client = createClient({ members: ["${getUrl(1)}"] }).service();
       ${calls}
     })()`);
   await page.goto(origin);
   const { value } = await counterAt(0).call("GET /counter");
   expect(await inPage('return client.call("GET /counter")')).toMatchObject({ value });
-  await page.goto(`${urlOf(1)}/status`);
+  await page.goto(`${getUrl(1)}/status`);
   expect(await inPage('return client.call("POST /increment")')).toMatchObject({ value: value + 1 });
   await page.goto(origin);
   const watching = inPage(`for await (const { rows } of client.watch("GET /flags"))
     if (rows.has("seen")) return rows.get("seen");`);
-  const given = { params: { name: "seen" }, body: { on: true, percent: 5 } };
-  const seen = await flagsAt(2).call("PUT /flags/:name", given);
+  const request = { params: { name: "seen" }, body: { on: true, percent: 5 } };
+  const seen = await flagsAt(2).call("PUT /flags/:name", request);
   expect(await watching).toEqual(seen);
 });
 
-const urlOf = (position: number): string => cluster.nodes[position]?.url ?? "";
-const clientAt = (position: number) => createClient({ members: [urlOf(position)] });
+const getUrl = (position: number): string => cluster.nodes[position]?.url ?? "";
+const clientAt = (position: number) => createClient({ members: [getUrl(position)] });
 const counterAt = (position: number) => clientAt(position).service<typeof counter>();
 const flagsAt = (position: number) => clientAt(position).service<typeof flags>();

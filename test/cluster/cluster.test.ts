@@ -47,8 +47,8 @@ test("every node takes an increment, and every node reads them all", async () =>
 test("a repeated Idempotency-Key returns the first response at every node", async () => {
   const first = await increment(url(0), { key: "the-same", by: 5 });
   const again = await Promise.all(urls().map((at) => increment(at, { key: "the-same", by: 5 })));
-  for (const answer of again) {
-    expect([answer.value, answer.term, answer.index]).toEqual([
+  for (const response of again) {
+    expect([response.value, response.term, response.index]).toEqual([
       first.value,
       first.term,
       first.index,
@@ -61,24 +61,24 @@ test("after kill -9 of the leader under load nothing is lost and nothing applied
   const before = await read(0);
   const { term } = await status(0);
   const load = startLoad(urls(), 8);
-  await acknowledges(load, 50);
+  await waitForAcks(load, 50);
   const leader = await leaderPosition(cluster);
   await cluster.kill(leader, "SIGKILL");
-  await acknowledges(load, 50);
+  await waitForAcks(load, 50);
   await expectCount(load, before);
 
   const after = await status(await leaderPosition(cluster));
   expect(after.term).toBeGreaterThan(term);
   await cluster.restart(leader);
   await cluster.waitUntilServing(60_000);
-  await catchesUp(leader);
+  await waitForCatchUp(leader);
 });
 
 test("the cluster accepts writes while the chain is stopped, and reports the outage", async () => {
   const before = await read(0);
   await cluster.stopChain();
   const load = startLoad(urls(), 4);
-  await acknowledges(load, 200);
+  await waitForAcks(load, 200);
   await expectCount(load, before);
   type Seen = { readonly chain: { readonly problem?: string } };
   const problem = async () => (await getJson<Seen>(`${url(0)}/status`)).chain.problem;
@@ -98,7 +98,7 @@ test("a follower that was stopped for 10 s catches up", async () => {
   await sleep(10_000);
   await cluster.kill(follower, "SIGCONT");
   await expectCount(load, before);
-  await catchesUp(follower);
+  await waitForCatchUp(follower);
 });
 
 test("large values go to files, which every member's snapshot names", async () => {
@@ -108,7 +108,7 @@ test("large values go to files, which every member's snapshot names", async () =
     await expect.poll(() => post(0, "put", body)).toHaveProperty("header");
   }
   for (const position of positions) {
-    await expect.poll(() => readManifest(diskOf(position))?.values.length).toBeGreaterThan(0);
+    await expect.poll(() => readManifest(getDataDir(position))?.values.length).toBeGreaterThan(0);
   }
 });
 
@@ -132,14 +132,14 @@ test("an empty member fetches the files of the leader's snapshot", async () => {
 test.for([
   ["has a flipped bit", (file: string, offset: number) => flipBit(file, offset)],
   ["is deleted", (file: string) => rmSync(file)],
-] as const)("a file of values that %s is repaired from the other members", async ([, harm]) => {
+] as const)("a file of values that %s is repaired from the other members", async ([, damage]) => {
   const { value } = large[0] ?? expect.fail();
   let [file, offset] = ["", -1];
   const follower = await restartFollower(async (disk) => {
     const files = (readManifest(disk)?.values ?? []).map(({ name }) => join(disk, name));
     file = files.findLast((each) => readFileSync(each).includes(value)) ?? expect.fail();
     offset = readFileSync(file).lastIndexOf(value);
-    harm(file, offset);
+    damage(file, offset);
   });
   // No client has to ask for the value.
   await expect.poll(() => readFileSync(file).indexOf(value, offset)).toBe(offset);
@@ -168,13 +168,13 @@ test.skipIf(!hasEtcdctl)("etcdctl gets a range and a snapshot of values in files
   expect(wrong.map(({ key }) => key)).toEqual([]);
 });
 
-const diskOf = (position: number): string => cluster.nodes[position]?.dataDir ?? "";
+const getDataDir = (position: number): string => cluster.nodes[position]?.dataDir ?? "";
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";
 const read = (position: number) => getJson<Counter>(`${url(position)}/counter`);
 const status = (position: number) => getJson<Status>(`${url(position)}/status`);
 
 /** Waits until `more` calls have been acknowledged from here on. */
-async function acknowledges(load: Load, more: number): Promise<void> {
+async function waitForAcks(load: Load, more: number): Promise<void> {
   const target = load.acknowledged() + more;
   await expect.poll(() => load.acknowledged(), { timeout: 60_000 }).toBeGreaterThanOrEqual(target);
 }
@@ -188,7 +188,7 @@ async function expectCount(load: Load, before: Counter): Promise<void> {
   expect((await read(reader)).value).toBe(before.value + acknowledged.length);
 }
 
-async function catchesUp(position: number): Promise<void> {
+async function waitForCatchUp(position: number): Promise<void> {
   const leader = await status(await leaderPosition(cluster));
   await expect
     .poll(async () => (await status(position)).appliedIndex, { timeout: 60_000 })
@@ -199,10 +199,10 @@ async function catchesUp(position: number): Promise<void> {
 async function restartFollower(change: (disk: string) => Promise<void>): Promise<number> {
   const follower = ((await leaderPosition(cluster)) + 1) % positions.length;
   await cluster.kill(follower, "SIGKILL");
-  await change(diskOf(follower));
+  await change(getDataDir(follower));
   await cluster.restart(follower);
   await cluster.waitUntilServing(60_000);
-  await catchesUp(follower);
+  await waitForCatchUp(follower);
   return follower;
 }
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { sha256Chain } from "../../node/src/storage/digest.ts";
 import { readLog } from "../../node/src/storage/recovery.ts";
-import { flipBit, segmentsIn } from "../node/storage/sample.ts";
+import { flipBit, listSegments } from "../node/storage/sample.ts";
 import { type Counter, getJson, increment } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";
@@ -38,7 +38,7 @@ test("when both disks with the last writes are damaged, the cluster waits until 
   await cluster.waitUntilServing(60_000, damaged);
   const written = await increment(url(0), { by: 100 });
   await Promise.all(damaged.map((position) => cluster.kill(position, "SIGKILL")));
-  for (const dataDir of dataDirs) flipBit(join(dataDir, segmentsIn(dataDir).at(-1) ?? ""), 60);
+  for (const dataDir of dataDirs) flipBit(join(dataDir, listSegments(dataDir).at(-1) ?? ""), 60);
   await Promise.all([0, 1, 2].map((position) => cluster.restart(position)));
 
   const ids = await vi.waitFor(async () => {

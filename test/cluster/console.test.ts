@@ -18,9 +18,9 @@ import {
 } from "../../scripts/local/network/faultInjection.ts";
 import { createLayout } from "../../scripts/target/layout.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
-import { launchBrowser, noBrowser, seriousIn } from "../support/browser.ts";
+import { findAccessibilityViolations, launchBrowser, noBrowser } from "../support/browser.ts";
 import { getJson, increment, leaderSeenBy } from "../support/clients.ts";
-import { marketAt } from "../support/market.ts";
+import { createMarketClient } from "../support/market.ts";
 import { patienceMs } from "../support/patience.ts";
 
 const positions = [0, 1, 2] as const;
@@ -29,7 +29,7 @@ const views = [
 ] as const;
 const patience = { timeout: 60_000 };
 let cluster: Cluster;
-let levers: FaultInjectionHandle;
+let faultInjection: FaultInjectionHandle;
 let dataDir: string;
 let browser: Browser;
 
@@ -42,7 +42,7 @@ async function leader(): Promise<number> {
   return positions.findIndex((position) => url(position) === endpoint);
 }
 
-const followerOf = (leading: number): number => (leading + 1) % positions.length;
+const pickFollower = (leading: number): number => (leading + 1) % positions.length;
 
 async function open(position: number, hash = "", width = 1_200): Promise<Page> {
   const page = await browser.newPage({ viewport: { width, height: 800 } });
@@ -53,12 +53,14 @@ async function open(position: number, hash = "", width = 1_200): Promise<Page> {
 beforeAll(async () => {
   if (noBrowser !== null) return;
   dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  levers = await openFaultInjection(createLayout(dataDir), (line) => expect.unreachable(line));
+  faultInjection = await openFaultInjection(createLayout(dataDir), (line) =>
+    expect.unreachable(line),
+  );
   cluster = await startCluster({
     dataDir,
     nodeCount: 3,
     basePort: await findBasePort(3),
-    ...levers,
+    ...faultInjection,
   });
   browser = await launchBrowser();
 });
@@ -73,7 +75,7 @@ afterEach(async () => {
 afterAll(async () => {
   await browser?.close();
   await cluster?.stop();
-  await levers?.close();
+  await faultInjection?.close();
   if (noBrowser === null) await rm(dataDir, { recursive: true, force: true });
 });
 
@@ -98,7 +100,7 @@ test("the overview shows each member's name, token and wallet, and that its quot
 
 test("the console shows the loss of a leader without a reload", async () => {
   const first = await leader();
-  const page = await open(followerOf(first));
+  const page = await open(pickFollower(first));
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await page.evaluate("globalThis.isSame = true");
   await cluster.kill(first, "SIGKILL");
@@ -141,19 +143,19 @@ test("the leader hands over from its own console", async () => {
 
 test("a benchmark shows its results, and can be stopped early", async () => {
   const page = await open(0, "#drills");
-  const its = page.getByRole("region", { name: "Benchmark" });
-  await its.getByRole("button", { name: "Start" }).click();
-  await its.getByText("Done.").waitFor();
-  expect(await its.locator("dl").textContent()).toMatch(/^Writes per second[\d,.]+Write latency/);
-  await its.getByRole("button", { name: "Start" }).click();
-  await its.getByRole("button", { name: "Stop" }).click();
-  await its.getByText("Done.").waitFor();
+  const panel = page.getByRole("region", { name: "Benchmark" });
+  await panel.getByRole("button", { name: "Start" }).click();
+  await panel.getByText("Done.").waitFor();
+  expect(await panel.locator("dl").textContent()).toMatch(/^Writes per second[\d,.]+Write latency/);
+  await panel.getByRole("button", { name: "Start" }).click();
+  await panel.getByRole("button", { name: "Stop" }).click();
+  await panel.getByText("Done.").waitFor();
   const { running } = await getJson<{ running: unknown }>(`${url(0)}/api/v1/benchmark`);
   expect(running).toBeNull();
 });
 
 test("the console reports a starting node, and shows all members once it serves", async () => {
-  const follower = followerOf(await leader());
+  const follower = pickFollower(await leader());
   await cluster.signalAgents("SIGKILL");
   await cluster.kill(follower, "SIGKILL");
   await cluster.restart(follower);
@@ -176,7 +178,7 @@ test("the console reports a starting node, and shows all members once it serves"
 });
 
 test("the console reports a lost quorum and the unreachable members", async () => {
-  const [first, second] = [await leader(), followerOf(await leader())];
+  const [first, second] = [await leader(), pickFollower(await leader())];
   const page = await open((second + 1) % positions.length);
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await Promise.all([first, second].map((position) => cluster.kill(position, "SIGKILL")));
@@ -191,17 +193,21 @@ test("the console reports a lost quorum and the unreachable members", async () =
 });
 
 test("the console distinguishes a partitioned member from a cluster without a leader", async () => {
-  const follower = followerOf(await leader());
+  const follower = pickFollower(await leader());
   const page = await open(follower);
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
-  await levers.levers.applyFault({ kind: "partition", numbers: [follower + 1], oneWay: false });
+  await faultInjection.levers.applyFault({
+    kind: "partition",
+    numbers: [follower + 1],
+    oneWay: false,
+  });
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/^This node is cut off/);
   const channels = page.getByRole("table", { name: "Round trips between the members" });
   const cutOff = channels.getByRole("cell", { name: /^cut off .*(now|ago)$/ });
   // Both directions between it and each of the others.
   await expect.poll(() => cutOff.count(), patience).toBe(4);
   expect(await page.locator(".ring .cut").count()).toBe(2);
-  await levers.levers.clearFaults();
+  await faultInjection.levers.clearFaults();
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await expect.poll(() => channels.getByRole("cell", { name: / ms$/ }).count(), patience).toBe(6);
 });
@@ -251,7 +257,13 @@ test("a job is followed from its funding to the proof that pays for it", async (
   await page.evaluate("globalThis.isSame = true");
   const { contract, chainId } = cluster.deployment;
   const { jobBook } = computeJobAddresses(contract);
-  const market = marketAt({ chainId, contract, url: url(1), rpcUrl: cluster.rpcUrl, jobBook });
+  const market = createMarketClient({
+    chainId,
+    contract,
+    url: url(1),
+    rpcUrl: cluster.rpcUrl,
+    jobBook,
+  });
   const [creator, worker] = [`0x${"c1".repeat(32)}`, `0x${"a1".repeat(32)}`];
   const job = {
     kind: "wasm",
@@ -261,7 +273,7 @@ test("a job is followed from its funding to the proof that pays for it", async (
   };
   await market.follow();
   const headers = { accept: "text/event-stream" };
-  const news = await fetch(`${url(0)}/api/v1/jobs/live`, { headers });
+  const stream = await fetch(`${url(0)}/api/v1/jobs/live`, { headers });
   job.deadline = Math.floor(Date.now() / 1_000) + 3_600;
   expect(await market.fund(creator, job, 10n ** 18n)).toBe("c1");
   const row = page.getByRole("table", { name: "Jobs" }).getByRole("row", { name: /^c1 / });
@@ -282,7 +294,7 @@ test("a job is followed from its funding to the proof that pays for it", async (
   await page.getByText("three words").waitFor();
   await market.say(creator, "POST /api/v1/jobs/c1/confirm", { quality: 90 });
   await row.getByText("confirmed").waitFor();
-  expect(await readUntil(news, '"event":"confirmed"')).toMatch(/"c1\/000001".*"event":"funded"/);
+  expect(await readUntil(stream, '"event":"confirmed"')).toMatch(/"c1\/000001".*"event":"funded"/);
   const proof = page.getByRole("button", { name: "Download proof of c1" });
   const [file] = await Promise.all([page.waitForEvent("download"), proof.click()]);
   expect(file.suggestedFilename()).toBe("proof.json");
@@ -352,7 +364,7 @@ test.each(["light", "dark"] as const)(
       await page.goto(`${url(0)}/#${view}`);
       await expect.poll(() => page.locator("#main h1:visible").count()).toBe(1);
       if (view === "jobs/c1") await page.getByRole("heading", { name: "Job c1" }).waitFor();
-      expect(await seriousIn(page)).toEqual([]);
+      expect(await findAccessibilityViolations(page)).toEqual([]);
       expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(360);
     }
   },
@@ -360,9 +372,9 @@ test.each(["light", "dark"] as const)(
 
 test("the console asks for a sign-in when permissions are on", async () => {
   const page = await open(0, "#store");
-  await ask("auth/user/add", { name: "root", password: "secret" });
-  await ask("auth/user/grant", { user: "root", role: "root" });
-  await ask("auth/enable", {});
+  await postV3("auth/user/add", { name: "root", password: "secret" });
+  await postV3("auth/user/grant", { user: "root", role: "root" });
+  await postV3("auth/enable", {});
   await page.reload();
   await page.getByText("Permissions are on: sign in").waitFor();
   const jobs = await open(1, "#jobs");
@@ -394,7 +406,7 @@ async function readUntil({ body }: Response, awaited: string): Promise<string> {
   return text;
 }
 
-async function ask(path: string, body: object): Promise<void> {
+async function postV3(path: string, body: object): Promise<void> {
   const response = await fetch(`${url(0)}/v3/${path}`, {
     method: "POST",
     body: JSON.stringify(body),

@@ -11,7 +11,7 @@ import { recordPlaceholderRelease } from "../../scripts/operations/deploy/rehear
 import { computeComposeHash } from "../../scripts/operations/release/composeHash.ts";
 import { get } from "../../scripts/target/request.ts";
 import { type Anvil, startAnvil } from "../support/anvil.ts";
-import { attempt } from "../support/commandLine.ts";
+import { tryCli } from "../support/commandLine.ts";
 import { deployKms, type Kms } from "../support/kms.ts";
 import { patienceMs } from "../support/patience.ts";
 import { type Simulator, startSimulator } from "../support/simulator.ts";
@@ -47,11 +47,11 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-const places = () => ["--dir", deployment, "--record", join(folder, "releases.json")];
+const pathArgs = () => ["--dir", deployment, "--record", join(folder, "releases.json")];
 const deploy = (...args: readonly string[]) =>
-  run("deploy", "--yes", ...places(), ...operator.options, ...args);
+  run("deploy", "--yes", ...pathArgs(), ...operator.options, ...args);
 
-async function allServe(among: Machines | undefined): Promise<void> {
+async function waitUntilAllServe(among: Machines | undefined): Promise<void> {
   const serves = async (url: string) => (await get(`${url}/health`, patienceMs)).status === 200;
   const all = () => Promise.all((among?.urls ?? []).map((url) => serves(url).catch(() => false)));
   await expect.poll(all, patience).toEqual([true, true, true]);
@@ -62,7 +62,7 @@ type Status = {
   readonly waitingFor?: string;
 };
 
-async function statusOf(name: string): Promise<Status> {
+async function fetchStatus(name: string): Promise<Status> {
   const url = machines?.urls[Number(name.slice(-1)) - 1];
   return JSON.parse((await get(`${url}/status`, patienceMs)).text) as Status;
 }
@@ -70,7 +70,7 @@ async function statusOf(name: string): Promise<Status> {
 const run = (...args: readonly string[]) => runWith({ ETH_RPC_URL: anvil.url }, ...args);
 
 const runWith = (environment: Readonly<Record<string, string>>, ...args: readonly string[]) =>
-  attempt(args, environment);
+  tryCli(args, environment);
 
 test("a rehearsal needs no chain, KMS or release, and keeps its files for inspection", async () => {
   const dir = join(folder, "tried");
@@ -88,17 +88,17 @@ test("a release becomes three members that serve and pass verification", async (
     ...["--release", "1.0.0", "--kms", kms.address, "--any-device", "--no-gateway"],
     ...[`RPC_URLS=${anvil.url}`, `PCCS_URL=${pccs.pccs}`],
   ];
-  const shown = await deploy("--dry-run", ...decisions);
-  expect(shown).toMatchObject({ code: 0, stderr: "" });
-  expect(shown.stdout).toMatch(/1 {2}deploy the membership contract, 0x.* 7 {2}mint token 3/s);
+  const dryRun = await deploy("--dry-run", ...decisions);
+  expect(dryRun).toMatchObject({ code: 0, stderr: "" });
+  expect(dryRun.stdout).toMatch(/1 {2}deploy the membership contract, 0x.* 7 {2}mint token 3/s);
   await expect(stat(deployment)).rejects.toThrow(/ENOENT/);
 
   const first = await deploy(...decisions);
   expect(first).toMatchObject({ code: 0, stderr: "" });
   // The first run that sends chooses the contract's address, and the compose hash depends on it.
-  const whatIn = (text: string) =>
+  const parseSteps = (text: string) =>
     text.match(/^ {2}\d {2}.*? {2}/gm)?.map((row) => row.split("0x")[0]);
-  expect(whatIn(first.stdout)?.slice(0, 8)).toEqual(whatIn(shown.stdout));
+  expect(parseSteps(first.stdout)?.slice(0, 8)).toEqual(parseSteps(dryRun.stdout));
   const contract = /app id, is (0x[0-9a-f]{40})/.exec(first.stdout)?.[1] ?? "";
   const composeHash = computeComposeHash(await readFile(join(deployment, "app-compose.json")));
   expect(await kms.refusalOf({ contract, composeHash })).toBe("");
@@ -113,18 +113,18 @@ test("a release becomes three members that serve and pass verification", async (
   const second = await deploy();
   expect(second).toMatchObject({ code: 0, stderr: "" });
   expect(second.stdout.match(/lend token \d to node\d|fund node\d's wallet/g)).toHaveLength(6);
-  await allServe(machines);
+  await waitUntilAllServe(machines);
 
   const trust = ["--rpc", anvil.url, "--root", machines.attestationRoot];
-  const [third, verified, looked] = await Promise.all([
+  const [third, verified, diagnosis] = await Promise.all([
     deploy("--dry-run"),
     run("verify", contract, ...trust),
     run("doctor", "--dir", deployment),
   ]);
   expect(third).toMatchObject({ code: 0, stdout: "Nothing is missing on the chain.\n" });
   expect(verified).toMatchObject({ code: 0, stderr: "" });
-  expect(looked).toMatchObject({ code: 0, stderr: "" });
-  expect(looked.stdout).toMatch(/^(?:ok {2}.*\n)+\nAll checks passed\.\n$/);
+  expect(diagnosis).toMatchObject({ code: 0, stderr: "" });
+  expect(diagnosis.stdout).toMatch(/^(?:ok {2}.*\n)+\nAll checks passed\.\n$/);
 });
 
 test("allowlist entries that members use are not removed, and members keep serving", async () => {
@@ -151,27 +151,27 @@ test("allowlist entries that members use are not removed, and members keep servi
 
   const lists = ["--no-any-device", "--device", kms.deviceId, "--os-image", kms.osImageHash];
   expect(await deploy(...lists)).toMatchObject({ code: 0, stderr: "" });
-  await allServe(machines);
-  const looked = await run("doctor", "--dir", deployment);
-  expect(looked.stdout).toMatch(/^ok +node3: lists +the contract allows/m);
+  await waitUntilAllServe(machines);
+  const diagnosis = await run("doctor", "--dir", deployment);
+  expect(diagnosis.stdout).toMatch(/^ok +node3: lists +the contract allows/m);
 });
 
 /** Works only once the token's node has been removed. */
-async function takesBack(tokenId: number): Promise<void> {
-  const lookAgain = async () => (await deploy("--dry-run")).stdout;
-  await expect.poll(lookAgain, patience).toContain(`take back token ${tokenId}, of`);
+async function expectTokenReclaimed(tokenId: number): Promise<void> {
+  const runDryRun = async () => (await deploy("--dry-run")).stdout;
+  await expect.poll(runDryRun, patience).toContain(`take back token ${tokenId}, of`);
   expect(await deploy()).toMatchObject({ code: 0, stderr: "" });
-  expect(await lookAgain()).toBe("Nothing is missing on the chain.\n");
+  expect(await runDryRun()).toBe("Nothing is missing on the chain.\n");
 }
 
 test("a member that lost its disk is replaced by one command", async () => {
-  const { instanceId, wallet } = (await statusOf("node3")).node;
+  const { instanceId, wallet } = (await fetchStatus("node3")).node;
   await machines?.loseDisk("node3");
   const replaced = await deploy("--member", `node3=${instanceId}`);
   expect(replaced).toMatchObject({ code: 0, stderr: "" });
   expect(replaced.stdout).toContain(`ask for the removal of ${wallet}`);
-  await allServe(machines);
-  await takesBack(3);
+  await waitUntilAllServe(machines);
+  await expectTokenReclaimed(3);
 });
 
 test("a compose hash in use is not pruned, and a lost folder is recreated", async () => {
@@ -182,9 +182,9 @@ test("a compose hash in use is not pruned, and a lost folder is recreated", asyn
   const { contract, devices, osImages, values } = JSON.parse(
     await readFile(join(deployment, "deployment.json"), "utf8"),
   );
-  const said = Object.entries(values).map(([name, value]) => `${name}=${value}`);
+  const assignments = Object.entries(values).map(([name, value]) => `${name}=${value}`);
   const lists = ["--device", devices[0], "--os-image", osImages[0]];
-  const anew = [
+  const freshArgs = [
     "--dir",
     join(folder, "anew"),
     "--kms",
@@ -193,15 +193,22 @@ test("a compose hash in use is not pruned, and a lost folder is recreated", asyn
     "1.0.0",
     "--no-gateway",
   ];
-  const again = await deploy(...anew, "--contract", contract, ...lists, ...said, "--dry-run");
+  const again = await deploy(
+    ...freshArgs,
+    "--contract",
+    contract,
+    ...lists,
+    ...assignments,
+    "--dry-run",
+  );
   expect(again).toMatchObject({ code: 0, stdout: "Nothing is missing on the chain.\n" });
 });
 
 test("doctor reports each failed check on one line with a remedy, also in a node's environment", async () => {
   await appendFile(join(deployment, "app-compose.json"), "\n");
-  const looked = await run("doctor", "--dir", deployment);
-  expect(looked.code).toBe(1);
-  expect(looked.stdout.match(/^FAIL .*$/gm)).toEqual([
+  const diagnosis = await run("doctor", "--dir", deployment);
+  expect(diagnosis.code).toBe(1);
+  expect(diagnosis.stdout.match(/^FAIL .*$/gm)).toEqual([
     expect.stringMatching(
       /^FAIL {2}compose hash .* not allowed: .*; `dstack-cluster deploy` fixes it$/,
     ),
@@ -221,15 +228,15 @@ test("a removed member cannot come back, and the others keep serving", async () 
   expect(removed.stdout).toContain("ask for the removal of");
   expect(removed.stdout).toMatch(/Once the leader has removed 0x\w{40}, run this again: /);
   const names = async () => {
-    const looked = await run("doctor", "--dir", deployment, "--json");
-    const checks = JSON.parse(looked.stdout) as readonly { readonly check: string }[];
+    const diagnosis = await run("doctor", "--dir", deployment, "--json");
+    const checks = JSON.parse(diagnosis.stdout) as readonly { readonly check: string }[];
     return checks.flatMap(({ check }) => /^(.*): gas$/.exec(check)?.[1] ?? []).sort();
   };
   await expect.poll(names, patience).toEqual(["node1", "node2"]);
   expect((await get(`${machines?.urls[0]}/health`, patienceMs)).status).toBe(200);
 
-  await takesBack(4);
+  await expectTokenReclaimed(4);
   await machines?.restart("node3");
-  const waitsFor = async () => (await statusOf("node3").catch(() => null))?.waitingFor;
+  const waitsFor = async () => (await fetchStatus("node3").catch(() => null))?.waitingFor;
   await expect.poll(waitsFor, patience).toMatch(/^a membership token for wallet/);
 });

@@ -10,10 +10,10 @@ import type { ChainEvent } from "../../node/src/services/events/handlers.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import { reserveLocation, startArgs } from "../scripts/commands/start/command.ts";
 import { getJson } from "../support/clients.ts";
-import { answerOf } from "../support/commandLine.ts";
+import { runCliJson } from "../support/commandLine.ts";
 import { patienceMs } from "../support/patience.ts";
 
-const run = (...args: readonly string[]) => answerOf<Record<string, string>>(args);
+const run = (...args: readonly string[]) => runCliJson<Record<string, string>>(args);
 
 test("members apply the book owner's deploy, scale and remove calls in order", async () => {
   const place = await reserveLocation(1);
@@ -57,9 +57,9 @@ test("members apply the book owner's deploy, scale and remove calls in order", a
   await call("remove", "shop");
   await expect.poll(running, patience).toEqual([]);
   const events = `${url}/events?source=deploymentbook`;
-  const told = async () =>
+  const fetchEvents = async () =>
     (await getJson<readonly ChainEvent[]>(events)).map(parseDeploymentBookEvent).reverse();
-  await expect.poll(told, patience).toEqual([
+  await expect.poll(fetchEvents, patience).toEqual([
     null, // Its first owner.
     { kind: "deploy", name: "shop", image, replicas: 2, spec },
     { kind: "scale", name: "shop", replicas: 3 },

@@ -68,15 +68,17 @@ test("the survivors of a killed leader log their suspicion, their vote and the n
     `^(${one}|${other}) is the new leader: voted in by ${voters}, in transaction 0x[0-9a-f]{64}$`,
   );
   for (const position of survivors) {
-    const story = [
+    const expectedMessages = [
       new RegExp(`^${nameAt(killed)} has .* for \\d+\\.\\d s: suspecting the leader$`),
       new RegExp(`^voted no confidence in ${nameAt(killed)}, with (${one}|${other}) as successor$`),
       elected,
     ].map((pattern) => expect.stringMatching(pattern));
-    await expect.poll(() => messagesAt(position), patience).toEqual(expect.arrayContaining(story));
+    await expect
+      .poll(() => messagesAt(position), patience)
+      .toEqual(expect.arrayContaining(expectedMessages));
     const log = await logAt(position);
     const own = log.filter(({ node }) => node === nameAt(position));
-    expect(own.map(({ msg }) => msg)).toEqual(expect.arrayContaining(story));
+    expect(own.map(({ msg }) => msg)).toEqual(expect.arrayContaining(expectedMessages));
     const dialFailure = { msg: "dialling a peer failed", memberName: nameAt(killed) };
     expect(log).toContainEqual(expect.objectContaining(dialFailure));
     expect(JSON.stringify(log)).not.toContain("StaleMandate");
@@ -103,12 +105,14 @@ test("the survivors of a killed leader log their suspicion, their vote and the n
 test("members log who leaves and who joins, and a newcomer does not inherit a name", async () => {
   await cluster.leave(2);
   const newcomer = await cluster.join();
-  const story = [
+  const expectedMessages = [
     "node3 left the cluster, which now has 2 members",
     "node4 joined the cluster, which now has 3 members",
   ];
   for (const position of [0, 1]) {
-    await expect.poll(() => messagesAt(position), patience).toEqual(expect.arrayContaining(story));
+    await expect
+      .poll(() => messagesAt(position), patience)
+      .toEqual(expect.arrayContaining(expectedMessages));
   }
   await expect
     .poll(() => namesAt(newcomer, "/members"), patience)

@@ -16,20 +16,20 @@ const paid = "event Paid(uint256 amount)";
 const runtime = `60206000600037${`7f${AbiEvent.getSelector(paid).slice(2)}`}60206000a100`;
 const creation = `0x602e600c600039602e6000f3${runtime}`;
 
-type Told = { readonly block: number; readonly transaction: string; readonly amount: string };
-type Shown = Omit<Told, "amount"> & { readonly args: { readonly amount: string } };
+type PaidEvent = { readonly block: number; readonly transaction: string; readonly amount: string };
+type ApiEvent = Omit<PaidEvent, "amount"> & { readonly args: { readonly amount: string } };
 const cluster = useCluster();
 let [account, shop] = ["", ""];
 let amount = 0;
 
-const ask = <T>(method: string, params: readonly unknown[] = []) =>
+const callRpc = <T>(method: string, params: readonly unknown[] = []) =>
   rpc<T>(cluster.rpcUrl, method, params);
 
 /** Sends a transaction. A block is mined for each, soon after. */
 async function transact(transaction: object): Promise<{ readonly contractAddress: string }> {
-  const hash = await ask<string>("eth_sendTransaction", [{ from: account, ...transaction }]);
+  const hash = await callRpc<string>("eth_sendTransaction", [{ from: account, ...transaction }]);
   for (;;) {
-    const receipt = await ask<{ contractAddress: string } | null>("eth_getTransactionReceipt", [
+    const receipt = await callRpc<{ contractAddress: string } | null>("eth_getTransactionReceipt", [
       hash,
     ]);
     if (receipt !== null) return receipt;
@@ -42,9 +42,9 @@ async function pay(): Promise<void> {
 }
 
 /** A new index from block zero. */
-async function onChain(): Promise<readonly Told[]> {
+async function readChainEvents(): Promise<readonly PaidEvent[]> {
   type Log = { blockNumber: string; transactionHash: string; data: string };
-  const logs = await ask<Log[]>("eth_getLogs", [{ address: shop, fromBlock: "0x0" }]);
+  const logs = await callRpc<Log[]>("eth_getLogs", [{ address: shop, fromBlock: "0x0" }]);
   return logs.map(({ blockNumber, transactionHash, data }) => ({
     block: Number(blockNumber),
     transaction: transactionHash,
@@ -52,26 +52,29 @@ async function onChain(): Promise<readonly Told[]> {
   }));
 }
 
-async function confirmedAt(position: number): Promise<readonly Told[]> {
+async function fetchConfirmedEvents(position: number): Promise<readonly PaidEvent[]> {
   const url = `${cluster.nodes[position]?.url}/api/v1/events?source=shop&state=confirmed`;
-  const rows: Shown[] = [];
+  const rows: ApiEvent[] = [];
   for (let isMore = true; isMore; ) {
     const page = `${url}&limit=${pageSize}&skip=${rows.length}`;
-    const found = await getJson<readonly Shown[]>(page).catch(() => []);
+    const found = await getJson<readonly ApiEvent[]>(page).catch(() => []);
     rows.push(...found);
     isMore = found.length === pageSize;
   }
   return rows.map(({ block, transaction, args }) => ({ block, transaction, ...args })).reverse();
 }
 
-const untilTold = (position: number) =>
-  vi.waitFor(async () => expect(await confirmedAt(position)).toEqual(await onChain()), patience);
+const waitUntilIndexed = (position: number) =>
+  vi.waitFor(
+    async () => expect(await fetchConfirmedEvents(position)).toEqual(await readChainEvents()),
+    patience,
+  );
 
 beforeAll(async () => {
-  [account = ""] = await ask<string[]>("eth_accounts");
+  [account = ""] = await callRpc<string[]>("eth_accounts");
   shop = (await transact({ data: creation })).contractAddress;
   // These blocks are older than any reorganisation below: they have the members, and the shop.
-  await ask("anvil_mine", ["0x14"]);
+  await callRpc("anvil_mine", ["0x14"]);
   const source = { address: shop, events: [paid], startBlock: 0 };
   const url = `${cluster.nodes[0]?.url}/api/v1/events/sources/shop`;
   const headers = { "content-type": "application/json" };
@@ -92,8 +95,8 @@ async function reorganise(signal: AbortSignal): Promise<void> {
       await pay();
       await pause(200);
     }
-    if (random.chance(0.2)) await takeBack("anvil_rollback", [random.integer(1, 6)]);
-    else await takeBack("anvil_reorg", [depth, []]);
+    if (random.chance(0.2)) await dropBlocks("anvil_rollback", [random.integer(1, 6)]);
+    else await dropBlocks("anvil_reorg", [depth, []]);
   }
 }
 
@@ -101,12 +104,12 @@ async function reorganise(signal: AbortSignal): Promise<void> {
  * Drops the last blocks. Automine is off meanwhile: if anvil mined a member's transaction then, the blocks between
  * the old and the new end would be missing.
  */
-async function takeBack(method: string, params: readonly unknown[]): Promise<void> {
-  await ask("evm_setAutomine", [false]);
+async function dropBlocks(method: string, params: readonly unknown[]): Promise<void> {
+  await callRpc("evm_setAutomine", [false]);
   await pause(100);
-  await ask(method, params);
-  await ask("evm_setAutomine", [true]);
-  await ask("evm_mine");
+  await callRpc(method, params);
+  await callRpc("evm_setAutomine", [true]);
+  await callRpc("evm_mine");
 }
 
 /** Only one at a time: a chain that takes back the restart of a whole cluster is outside the fault model. */
@@ -133,9 +136,9 @@ test(
       }
       // A chain that became shorter reports nothing until it has grown again.
       for (let left = 8; left > 0; left -= 1) await pay();
-      for (const position of cluster.positions()) await untilTold(position);
+      for (const position of cluster.positions()) await waitUntilIndexed(position);
     }
-    expect(await onChain()).not.toEqual([]);
+    expect(await readChainEvents()).not.toEqual([]);
   },
   60_000 * (kills + 1),
 );

@@ -10,8 +10,8 @@ import { findLeader, startFaultCluster } from "../scripts/commands/fault/faultCl
 import { increment } from "../scripts/commands/start/command.ts";
 import { getJson, type Status } from "../support/clients.ts";
 
-const levers = await findBasePort(3);
-const urlOf = (basePort: number, number: number) => `http://127.0.0.1:${basePort + number - 1}`;
+const faultsBasePort = await findBasePort(3);
+const getUrl = (basePort: number, number: number) => `http://127.0.0.1:${basePort + number - 1}`;
 
 /** The member serves, reports its wrong clock, and gives its log entries the right time. */
 async function expectClockIgnored(url: string, wrongByMs: number): Promise<void> {
@@ -31,12 +31,12 @@ async function expectClockIgnored(url: string, wrongByMs: number): Promise<void>
 }
 
 test("clone, RPC, clock and link faults can be injected, shown and healed", async () => {
-  const { place, fault, refused } = await startFaultCluster(levers, "--faults");
+  const { place, fault, refused } = await startFaultCluster(faultsBasePort, "--faults");
   const processNames = () =>
     readRecord(createLayout(place.dataDir).record)?.processes.map(({ name }) => name);
   const first = findLeader(await fault("clock", "all", "-30m"));
-  expect(await increment(urlOf(levers, first))).toBe(1);
-  await expectClockIgnored(urlOf(levers, first), -1_800_000);
+  expect(await increment(getUrl(faultsBasePort, first))).toBe(1);
+  await expectClockIgnored(getUrl(faultsBasePort, first), -1_800_000);
 
   const clonedFollower = (first % 3) + 1;
   const cloned = await fault("clone", String(clonedFollower));
@@ -52,7 +52,7 @@ test("clone, RPC, clock and link faults can be injected, shown and healed", asyn
   const liar = lied.after.findIndex((row) => row.includes("RPC lies about the leader")) + 1;
   const second = findLeader(lied);
   expect(second).not.toBe(liar);
-  expect(await increment(urlOf(levers, second))).toBe(2);
+  expect(await increment(getUrl(faultsBasePort, second))).toBe(2);
   const healed = await fault("heal");
   expect(healed.output).not.toMatch(/after.*[(]RPC lies/);
 
@@ -62,20 +62,20 @@ test("clone, RPC, clock and link faults can be injected, shown and healed", asyn
   expect(findLeader(unheard)).not.toBe(old);
   const slow = await fault("slow", "all", "50");
   expect(slow.after.filter((row) => row.includes("links 50 ms slower"))).toHaveLength(3);
-  expect(await increment(urlOf(levers, findLeader(slow)))).toBe(3);
+  expect(await increment(getUrl(faultsBasePort, findLeader(slow)))).toBe(3);
   const last = await fault("heal");
   expect(last.after.every((row) => row.endsWith("serves"))).toBe(true);
 });
 
 test("a cold start that needs every member reports which one is missing", async () => {
-  const bare = await findBasePort(3);
-  const { fault, refused } = await startFaultCluster(bare);
+  const plainBasePort = await findBasePort(3);
+  const { fault, refused } = await startFaultCluster(plainBasePort);
   await fault("kill", "1", "2");
   const lonely = await fault("restart", "1");
   expect(lonely.output).toContain("a cold start needs every member: node2 is down");
   expect(lonely.after[0]).toContain("runs recovering");
   const whole = await fault("restart", "2");
-  expect(await increment(urlOf(bare, findLeader(whole)))).toBe(1);
+  expect(await increment(getUrl(plainBasePort, findLeader(whole)))).toBe(1);
   expect(await refused("clock", "1", "+1h")).toContain("`npx dstack-cluster start --faults`");
   expect(await refused("clone", "1")).toContain("`npx dstack-cluster start --faults`");
 });

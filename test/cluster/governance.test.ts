@@ -9,17 +9,17 @@ import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import { reserveLocation, runScript, startArgs } from "../scripts/commands/start/command.ts";
 import { startAnvil } from "../support/anvil.ts";
 import { getJson, leaderSeenBy, type Status } from "../support/clients.ts";
-import { answerOf } from "../support/commandLine.ts";
+import { runCliJson } from "../support/commandLine.ts";
 import { patienceMs } from "../support/patience.ts";
 
-type Answer = Readonly<Record<string, string>>;
+type CommandResult = Readonly<Record<string, string>>;
 const ether = 10n ** 18n;
-const soon = { timeout: 60_000, interval: 200 };
+const patience = { timeout: 60_000, interval: 200 };
 
-function run(...args: readonly string[]): Promise<Answer> {
+function run(...args: readonly string[]): Promise<CommandResult> {
   // Longer than this test: a member with its own setting would not replace a leader here. A node leaves by the next
   // checkpoint.
-  return answerOf(args, { SUSPECT_AFTER_MS: "600000", CHECKPOINT_MS: "200" });
+  return runCliJson(args, { SUSPECT_AFTER_MS: "600000", CHECKPOINT_MS: "200" });
 }
 
 /** A cluster whose members follow its governance contract from the start. */
@@ -45,7 +45,7 @@ async function startVoting({ at, rpcUrl }: Awaited<ReturnType<typeof startGovern
   const act = async (...args: readonly string[]) => {
     const { exitCode, document } = await governanceCommand([...args, ...at, "--yes"]);
     expect(exitCode).toBe(0);
-    return document as Answer;
+    return document as CommandResult;
   };
   await act("stake", "200000");
   await pass(1);
@@ -55,8 +55,8 @@ async function startVoting({ at, rpcUrl }: Awaited<ReturnType<typeof startGovern
 test("members refuse another chain's governance, and switch governance only by replacing it", async () => {
   const { local, at, urls, followed, rpcUrl } = await startGoverned();
   const { governance = "", contract = "" } = local;
-  const shown = async () => await getJson(`${urls[0]}/api/v1/governance`);
-  await expect.poll(shown, soon).toMatchObject({ supply: `${1_000_000n * ether}` });
+  const fetchGovernance = async () => await getJson(`${urls[0]}/api/v1/governance`);
+  await expect.poll(fetchGovernance, patience).toMatchObject({ supply: `${1_000_000n * ether}` });
 
   const elsewhere = await startAnvil({ chainId: 777 });
   const follow = (...args: readonly string[]) => governanceCommand([...args, ...at]);
@@ -76,25 +76,25 @@ test("members refuse another chain's governance, and switch governance only by r
   const replaced = await follow(other.address, "--replace");
   expect(replaced).toMatchObject({ exitCode: 0, document: { clustertoken: token.address } });
   const account = async () => await getJson(`${urls[0]}/api/v1/governance/accounts/${founder}`);
-  await expect.poll(account, soon).toMatchObject({ balance: `${1_000_000n * ether}` });
+  await expect.poll(account, patience).toMatchObject({ balance: `${1_000_000n * ether}` });
   expect(await follow("--replace")).toMatchObject({ exitCode: 0, document: followed });
-  await expect.poll(account, soon).toMatchObject({ balance: "0" });
+  await expect.poll(account, patience).toMatchObject({ balance: "0" });
 });
 
 test("running members apply a vote's result, and show who voted", async () => {
   const governed = await startGoverned();
   const { at, urls } = governed;
-  const shown =
+  const fetchGovernance =
     (path = "") =>
     () =>
       getJson(`${urls[0]}/api/v1/governance${path}`);
   const before = { SUSPECT_AFTER_MS: 1_000, REPUTATION_LOST_ABANDONED: 25 };
-  await expect.poll(shown(), soon).toMatchObject({ parameters: before });
+  await expect.poll(fetchGovernance(), patience).toMatchObject({ parameters: before });
 
   const { pass, act } = await startVoting(governed);
   const values = ["SUSPECT_AFTER_MS=2000", "REPUTATION_LOST_ABANDONED=40"];
   const { id = "" } = await act("propose", ...values, "--why", "silence costs more");
-  await expect.poll(shown("/proposals"), soon).toMatchObject([{ id }]);
+  await expect.poll(fetchGovernance("/proposals"), patience).toMatchObject([{ id }]);
   const { id: other = "" } = await act("propose", "REPUTATION_FIRST=400");
   const unsigned = ["propose", "REPUTATION_FIRST=1", "--calldata", ...at];
   await expect(governanceCommand(unsigned)).rejects.toThrow("expected --proposer");
@@ -104,9 +104,13 @@ test("running members apply a vote's result, and show who voted", async () => {
   for (const one of [id, other]) await act("carry", one);
   await pass(2);
   await act("carry", id);
-  await expect.poll(shown(`/proposals/${other}`), soon).toMatchObject({ phase: "queued" });
+  await expect
+    .poll(fetchGovernance(`/proposals/${other}`), patience)
+    .toMatchObject({ phase: "queued" });
   await act("carry", other);
-  await expect.poll(shown(`/proposals/${other}`), soon).toMatchObject({ phase: "executed" });
+  await expect
+    .poll(fetchGovernance(`/proposals/${other}`), patience)
+    .toMatchObject({ phase: "executed" });
 
   const after = {
     SUSPECT_AFTER_MS: 2_000,
@@ -114,8 +118,8 @@ test("running members apply a vote's result, and show who voted", async () => {
     REPUTATION_FIRST: 400,
   };
   const all = { supply: `${1_000_000n * ether}`, stakes: { staked: `${200_000n * ether}` } };
-  await expect.poll(shown(), soon).toMatchObject({ ...all, parameters: after });
-  await expect.poll(shown(`/proposals/${id}`), soon).toMatchObject({
+  await expect.poll(fetchGovernance(), patience).toMatchObject({ ...all, parameters: after });
+  await expect.poll(fetchGovernance(`/proposals/${id}`), patience).toMatchObject({
     phase: "executed",
     description: "silence costs more",
     voters: [{ side: "for", weight: `${200_000n * ether}` }],
@@ -125,8 +129,11 @@ test("running members apply a vote's result, and show who voted", async () => {
   const first = urls.indexOf(leader);
   await run("fault", "kill", "leader", ...at);
   const follower = urls[(first + 1) % urls.length];
-  const leads = async () => (await getJson<Status>(`${follower}/status`)).leader?.endpoint ?? null;
-  await expect.poll(leads, soon).toSatisfy((its) => its !== null && its !== leader);
+  const fetchLeader = async () =>
+    (await getJson<Status>(`${follower}/status`)).leader?.endpoint ?? null;
+  await expect
+    .poll(fetchLeader, patience)
+    .toSatisfy((endpoint) => endpoint !== null && endpoint !== leader);
 });
 
 test("under governance, a node joins by the proposal that `join` prints, and leaves without one", async () => {
@@ -149,8 +156,10 @@ test("under governance, a node joins by the proposal that `join` prints, and lea
   ];
   const { id: first = "" } = await act("propose", "--call", contract, "acceptOwnership()", ...fee);
   await decideOn(first);
-  const shown = async () => await getJson(`${urls[0]}/api/v1/governance`);
-  await expect.poll(shown, soon).toMatchObject({ parameters: { JOB_FEE_BASIS_POINTS: 100 } });
+  const fetchGovernance = async () => await getJson(`${urls[0]}/api/v1/governance`);
+  await expect
+    .poll(fetchGovernance, patience)
+    .toMatchObject({ parameters: { JOB_FEE_BASIS_POINTS: 100 } });
 
   const refused = await runScript("join", at);
   expect(refused).toMatchObject({ code: 1 });
@@ -163,7 +172,7 @@ test("under governance, a node joins by the proposal that `join` prints, and lea
   const joined = await runScript("join", at);
   expect(joined.output).toMatch(/node4 +admitted in mandate \d+: member 4 of 4, quorum 3\n$/);
   const others = async () => await getJson<readonly object[]>(`${urls[0]}/peers`);
-  await expect.poll(others, soon).toHaveLength(3);
+  await expect.poll(others, patience).toHaveLength(3);
 
   expect(await runScript("leave", [...at, "node4"])).toMatchObject({ code: 0 });
   const next = await runScript("join", at);

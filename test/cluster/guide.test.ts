@@ -30,11 +30,11 @@ function run(command: string): string {
 test("the guide's steps produce a service on a cluster", () => {
   mkdirSync(folder, { recursive: true });
   const blocks = [...steps.matchAll(/(?:`(\S+)`:\n\n)?```(\w+)\n(.*?)```/gs)];
-  let said = "";
+  let output = "";
   for (const [, file, language, text = ""] of blocks) {
     if (file !== undefined) writeFileSync(join(folder, file), text);
-    else if (language === "sh") said = run(text);
-    else if (language === "json") expect(said).toContain(text.trim());
+    else if (language === "sh") output = run(text);
+    else if (language === "json") expect(output).toContain(text.trim());
   }
   expect(blocks.filter(([, , language]) => language === "json")).toHaveLength(3);
 });

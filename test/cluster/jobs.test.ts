@@ -44,9 +44,9 @@ const cluster = useCluster();
 
 test("doctor reports the local cluster healthy", async () => {
   const checks = ["local cluster", "contract", ...[1, 2, 3].map((at) => `node${at}: clients`)];
-  const look = async () => (await doctor(["--data-dir", cluster.layout.dataDir])).document;
+  const runDoctor = async () => (await doctor(["--data-dir", cluster.layout.dataDir])).document;
   await expect
-    .poll(look, patience)
+    .poll(runDoctor, patience)
     .toMatchObject(checks.map((check) => ({ check, result: "well" })));
 });
 
@@ -55,8 +55,8 @@ test("a member can be a worker, by its own wallet, and its attestation vouches f
   const signer = await openMemberWallet(guestSocket(socketDir, "node1"), undefined);
   const members = cluster.nodes.map(({ url }) => url);
   const market = await openMarket({ members, signer, contract: null });
-  const its = { capabilities, whenIdle: true };
-  expect(await market.signedCall("POST /api/v1/workers/register", its)).toMatchObject({
+  const registration = { capabilities, whenIdle: true };
+  expect(await market.signedCall("POST /api/v1/workers/register", registration)).toMatchObject({
     kind: "member",
     verified: true,
     verifiedBy: "member",
@@ -65,14 +65,14 @@ test("a member can be a worker, by its own wallet, and its attestation vouches f
 });
 
 test("a job's variables reach its worker, and stay sealed in transit", async () => {
-  const where = {
+  const target = {
     cluster: cluster.nodes.map(({ url }) => url),
     rpc: cluster.rpcUrl,
     dataDir: cluster.layout.dataDir,
   };
-  const creator = await openJobs({ ...where, key: join(cluster.layout.dataDir, "creator.key") });
+  const creator = await openJobs({ ...target, key: join(cluster.layout.dataDir, "creator.key") });
   const { market, content, account, rpc } = await openJobs({
-    ...where,
+    ...target,
     key: join(cluster.layout.dataDir, "worker.key"),
   });
   const module = join(cluster.layout.dataDir, "variables.wasm");
@@ -108,10 +108,10 @@ test("a job's variables reach its worker, and stay sealed in transit", async () 
   expect(output).toBe("TOKEN=hidden\0");
   await act(creator.market, "confirm", id, { quality: 90 });
   const before = await account.balance();
-  const told: string[] = [];
-  const earnings = { market, account, rpc, say: (sentence: string) => told.push(sentence) };
+  const messages: string[] = [];
+  const earnings = { market, account, rpc, say: (sentence: string) => messages.push(sentence) };
   await settleEarnings(earnings, AbortSignal.abort());
-  expect(told).toEqual([`${id}: its reward is paid`]);
+  expect(messages).toEqual([`${id}: its reward is paid`]);
   expect(await account.balance()).toBeGreaterThan(before + reward / 2n);
   // The remaining tests are for other workers: this one has said that it takes no more jobs.
   const itself = { params: { address: market.address } };
@@ -128,8 +128,8 @@ test("variables are sealed only to a key that a member has signed", async () => 
   const { chainId, contract, address } = market;
   const owner = { chainId, contract, service: "jobs", owner: address } as const;
   const word = memberWord("jobs", envKeyStatementText(owner, publicKey));
-  const answer = { publicKey, signature: signText(stranger, word) };
-  await expect(verifyKeyAndSeal(answer, rpc, { TOKEN: "hidden" }, owner)).rejects.toThrow(
+  const keyResponse = { publicKey, signature: signText(stranger, word) };
+  await expect(verifyKeyAndSeal(keyResponse, rpc, { TOKEN: "hidden" }, owner)).rejects.toThrow(
     `expected the signature of a member of ${market.contract}, got ${stranger.address}'s`,
   );
 });
@@ -137,7 +137,7 @@ test("variables are sealed only to a key that a member has signed", async () => 
 testWorkflows(cluster);
 
 test("a job abandoned in any state is finished elsewhere or refunded, and settled by proof", async () => {
-  const { ann, bob, creator, chain, post, settle } = await openScene();
+  const { ann, bob, creator, chain, post, settle } = await createFixture();
   const fences = new Map<string, number>();
 
   /** Makes Ann process a job up to this state, and then send nothing more about it. */
@@ -172,10 +172,10 @@ test("a job abandoned in any state is finished elsewhere or refunded, and settle
   // One job's deadline passes, and for the other the creator's time to check the result.
   await chain.call("evm_increaseTime", [soon]);
   await chain.call("anvil_mine", ["0x3"]);
-  const dueOf = async (id: string) =>
+  const expireJob = async (id: string) =>
     (await creator.ask<Job>("POST /api/v1/jobs/:id/expire", { params: { id } })).status;
-  await expect.poll(() => dueOf(tooLate), patience).toBe("expired");
-  await expect.poll(() => dueOf(unanswered), patience).toBe("confirmed");
+  await expect.poll(() => expireJob(tooLate), patience).toBe("expired");
+  await expect.poll(() => expireJob(unanswered), patience).toBe("confirmed");
 
   await bob.signedCall("POST /api/v1/workers/register", { capabilities });
   await vouchFor(bob);
@@ -195,7 +195,7 @@ test("a job abandoned in any state is finished elsewhere or refunded, and settle
 
 test("with permissions on, a user without any can still post and cancel a job", async () => {
   const [member = "", ...others] = cluster.nodes.map(({ url }) => url);
-  const where = {
+  const target = {
     cluster: [member, ...others],
     rpc: cluster.rpcUrl,
     dataDir: cluster.layout.dataDir,
@@ -207,22 +207,22 @@ test("with permissions on, a user without any can still post and cancel a job", 
     ["user/grant", { user: "root", role: "root" }],
     ["enable", {}],
   ] as const) {
-    const given = { method: "POST", body: JSON.stringify(body) };
-    expect((await fetch(`${member}/v3/auth/${path}`, given)).status).toBe(200);
+    const request = { method: "POST", body: JSON.stringify(body) };
+    expect((await fetch(`${member}/v3/auth/${path}`, request)).status).toBe(200);
   }
-  const stranger = await openJobs({ ...where, key: join(cluster.layout.dataDir, "stranger.key") });
-  const asking = stranger.market.ask("GET /api/v1/content");
-  await expect(asking).rejects.toThrow("no token");
+  const stranger = await openJobs({ ...target, key: join(cluster.layout.dataDir, "stranger.key") });
+  const request = stranger.market.ask("GET /api/v1/content");
+  await expect(request).rejects.toThrow("no token");
   const module = "scripts/commands/demo/words.wasm";
   const needs = { cpu: 1, memoryMb: 64, verifiedOnly: false, network: false, env: {} };
   const terms = { reward: 10n ** 12n, hours: 2, review: 3, replication: 1, tier: "fast" } as const;
-  const wanted = { module, inputs: ["README.md"], command: [], ...needs, ...terms };
-  const { id, inputs } = await postJob(stranger, wanted, () => undefined);
+  const jobSpec = { module, inputs: ["README.md"], command: [], ...needs, ...terms };
+  const { id, inputs } = await postJob(stranger, jobSpec, () => undefined);
   const job = { kind: "wasm", inputs, reviewSeconds: 10_800, creator: stranger.market.address };
   expect(await shown(stranger.market, id)).toMatchObject(job);
   await cancelJob(stranger, id);
-  const stateOf = async () => (await shown(stranger.market, id)).status;
-  await expect.poll(stateOf, patience).toBe("cancelled");
+  const fetchStatus = async () => (await shown(stranger.market, id)).status;
+  await expect.poll(fetchStatus, patience).toBe("cancelled");
   await expect(cancelJob(stranger, id)).rejects.toThrow(
     `${id} is cancelled: expected a job without`,
   );
@@ -230,7 +230,7 @@ test("with permissions on, a user without any can still post and cancel a job", 
 
 const done = { result: [], exitCode: 0 };
 
-function act<Answer>(by: Market, what: string, id: string, body: object = {}): Promise<Answer> {
+function act<Result>(by: Market, what: string, id: string, body: object = {}): Promise<Result> {
   return by.signedCall(`POST /api/v1/jobs/:id/${what}`, body, { id });
 }
 
@@ -247,7 +247,7 @@ async function doOffered(by: Market, ids: readonly string[]): Promise<readonly s
   return Promise.all(ids.map(async (id) => (await shown(by, id)).status));
 }
 
-async function openScene() {
+async function createFixture() {
   const members = cluster.nodes.map(({ url }) => url);
   const open = (byte: string) =>
     openMarket({ members, signer: `0x${byte.repeat(32)}`, contract: null });
@@ -267,12 +267,12 @@ async function openScene() {
     const { timestamp } = (await rpc.call("eth_getBlockByNumber", ["latest", false])) as {
       readonly timestamp: string;
     };
-    const jobs = seconds.map((its) => ({
+    const jobs = seconds.map((duration) => ({
       kind: "wasm",
       module: `bafkrei${"a".repeat(52)}`,
       reviewSeconds: 60,
       requirements: { cpu: 1, memoryMb: 1 },
-      deadline: Number(timestamp) + its,
+      deadline: Number(timestamp) + duration,
     }));
     const ids: string[] = [];
     for (const { deadline, reviewSeconds, ...rest } of jobs) {
@@ -283,8 +283,8 @@ async function openScene() {
     }
     for (const [at, id] of ids.entries()) {
       await waitUntilKnown(creator, id);
-      const given = { params: { id }, body: jobs[at] };
-      await creator.ask("POST /api/v1/jobs/:id/description", given);
+      const request = { params: { id }, body: jobs[at] };
+      await creator.ask("POST /api/v1/jobs/:id/description", request);
     }
     return ids;
   }

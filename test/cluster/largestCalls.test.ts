@@ -14,14 +14,14 @@ import { useCluster } from "../support/cluster.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { readWholeNumber } from "../support/seed.ts";
 import { fillStore } from "./largestCalls/manyKeys.ts";
-import { type Measured, watchCluster, watchingPauses } from "./largestCalls/watched.ts";
+import { logPauses, type Measured, watchCluster } from "./largestCalls/watched.ts";
 
 const keyCount = 100_000;
 const rowsShown = 40;
 const seconds = readWholeNumber("LARGEST_CALLS_SECONDS", 30);
 
 const folder = sharedFolder();
-const cluster = useCluster({ adaptNode: watchingPauses(folder) });
+const cluster = useCluster({ adaptNode: logPauses(folder) });
 
 test(
   "no request within the limits deposes the leader or starves other clients",
@@ -37,22 +37,22 @@ test(
       until = Math.min(until, Date.now() + 1_000 * seconds);
     }
     const measured = await watch.end();
-    console.info(tableOf(measured));
+    console.info(formatTable(measured));
     const judged = measured.filter(({ wasMachineBusy }) => !wasMachineBusy);
     console.info(
       `${measured.length - judged.length} not judged: the machine was busy with other work`,
     );
-    expect(judged.filter(({ changedLeader }) => changedLeader).map(nameOf)).toEqual([]);
-    expect(judged.filter(({ refusals }) => refusals.length > 0).map(nameOf)).toEqual([]);
+    expect(judged.filter(({ changedLeader }) => changedLeader).map(formatCall)).toEqual([]);
+    expect(judged.filter(({ refusals }) => refusals.length > 0).map(formatCall)).toEqual([]);
   },
   1_000 * (seconds + 600),
 );
 
-function nameOf({ call: { target, shape }, count }: Measured): string {
+function formatCall({ call: { target, shape }, count }: Measured): string {
   return `${count} × ${target}, ${shape}`;
 }
 
-function tableOf(measured: readonly Measured[]): string {
+function formatTable(measured: readonly Measured[]): string {
   const worst = measured.toSorted((a, b) => b.workedMs - a.workedMs).slice(0, rowsShown);
   const rows = worst.map((each) => [
     String(each.workedMs),
@@ -60,7 +60,7 @@ function tableOf(measured: readonly Measured[]): string {
     String(each.waitMs),
     each.changedLeader ? "changed" : "",
     each.answers.join(" "),
-    nameOf(each),
+    formatCall(each),
   ]);
   const head = ["at work ms", "pause", "others wait", "leader", "answer", "call"];
   return [`${measured.length} calls, the worst first`, ...columns([head, ...rows])].join("\n");

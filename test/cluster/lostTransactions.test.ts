@@ -24,8 +24,8 @@ const cluster = useCluster({
   }),
 });
 
-const losing: Tamper = async ({ method, params }, answer) => {
-  if (method !== "eth_sendRawTransaction") return await answer();
+const dropTransactions: Tamper = async ({ method, params }, forward) => {
+  if (method !== "eth_sendRawTransaction") return await forward();
   const hash = keccak256(params[0] as `0x${string}`);
   return JSON.stringify({ jsonrpc: "2.0", id: 1, result: hash });
 };
@@ -34,16 +34,16 @@ test("a leader is elected quickly and cheaply after eight seconds of lost transa
   const leading = await leaderPosition(cluster);
   const survivors = cluster.nodes.filter((_, position) => position !== leading);
   const wallets = await Promise.all(survivors.map(({ url }) => walletAt(url)));
-  const before = await Promise.all(wallets.map(balanceOf));
+  const before = await Promise.all(wallets.map(fetchBalance));
 
-  proxy.tamper(losing);
+  proxy.tamper(dropTransactions);
   await cluster.kill(leading, "SIGKILL");
-  await passes(8_000);
-  proxy.tamper((_, answer) => answer());
+  await waitRealTime(8_000);
+  proxy.tamper((_, forward) => forward());
 
   const served = async () => (await increment(survivors[0]?.url ?? "")).value;
   await expect.poll(() => served().catch(() => 0), { timeout: 60_000 }).toBeGreaterThan(0);
-  const after = await Promise.all(wallets.map(balanceOf));
+  const after = await Promise.all(wallets.map(fetchBalance));
   for (const [at, balance] of before.entries()) {
     expect(Number(balance - (after[at] ?? 0n))).toBeLessThan(Number(balance) / 100);
   }
@@ -54,12 +54,12 @@ async function walletAt(url: string): Promise<string> {
   return node.wallet;
 }
 
-async function balanceOf(wallet: string): Promise<bigint> {
+async function fetchBalance(wallet: string): Promise<bigint> {
   return BigInt(await rpc<string>(cluster.rpcUrl, "eth_getBalance", [wallet, "latest"]));
 }
 
 /** Waits in real time, because this scenario is about an endpoint that fails for so long. */
-async function passes(ms: number): Promise<void> {
+async function waitRealTime(ms: number): Promise<void> {
   const end = performance.now() + ms;
   await expect.poll(() => performance.now(), { timeout: ms + 5_000 }).toBeGreaterThan(end);
 }

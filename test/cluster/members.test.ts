@@ -49,23 +49,23 @@ async function start(
   return cluster;
 }
 
-function urlOf({ nodes }: Cluster, position: number): string {
+function getUrl({ nodes }: Cluster, position: number): string {
   return nodes[position]?.url ?? "";
 }
 
-function urlsOf(cluster: Cluster): readonly string[] {
-  return cluster.positions().map((position) => urlOf(cluster, position));
+function getUrls(cluster: Cluster): readonly string[] {
+  return cluster.positions().map((position) => getUrl(cluster, position));
 }
 
 async function leaderPosition(cluster: Cluster): Promise<number> {
-  const [first = ""] = urlsOf(cluster);
+  const [first = ""] = getUrls(cluster);
   const leader = await leaderSeenBy(first);
   return cluster.nodes.findIndex(({ url }) => url === leader);
 }
 
 /** Waits until every member lists the same ones: a leader, and followers. */
-async function agreeOnMembers(cluster: Cluster): Promise<void> {
-  const urls = urlsOf(cluster);
+async function expectSameMembers(cluster: Cluster): Promise<void> {
+  const urls = getUrls(cluster);
   const agreed = {
     urls: [...urls].sort(),
     roles: [...urls.slice(1).map(() => "follower"), "leader"],
@@ -81,7 +81,7 @@ async function agreeOnMembers(cluster: Cluster): Promise<void> {
   for (const url of urls) await expect.poll(() => seenBy(url), patience).toEqual(agreed);
 }
 
-async function revokeTokenOf(cluster: Cluster, position: number): Promise<void> {
+async function revokeToken(cluster: Cluster, position: number): Promise<void> {
   const { rpcUrl, deployment, layout } = cluster;
   const rpc = createRpcEndpoint(rpcUrl, 0, patienceMs);
   const { nodes = [] } = readRecord(layout.record) ?? {};
@@ -93,31 +93,31 @@ async function revokeTokenOf(cluster: Cluster, position: number): Promise<void> 
   await outbox.settled(patienceMs);
 }
 
-async function acknowledges(load: Load, more: number): Promise<void> {
+async function waitForAcks(load: Load, more: number): Promise<void> {
   const target = load.acknowledged() + more;
   await expect.poll(() => load.acknowledged(), patience).toBeGreaterThanOrEqual(target);
 }
 
-/** Each call added 1. If the answers are 1, 2, 3, …, none was lost or counted twice. */
-async function nothingLost(load: Load, cluster: Cluster): Promise<number> {
+/** Each call added 1. If the responses are 1, 2, 3, …, none was lost or counted twice. */
+async function expectNothingLost(load: Load, cluster: Cluster): Promise<number> {
   const { acknowledged } = await load.stop();
   const values = acknowledged.map(({ value }) => value).sort((a, b) => a - b);
   expect(values).toEqual(acknowledged.map((_, before) => before + 1));
-  for (const url of urlsOf(cluster)) {
+  for (const url of getUrls(cluster)) {
     await expect.poll(async () => (await counterAt(url)).value).toBe(acknowledged.length);
   }
   return acknowledged.length;
 }
 
-async function goesOnWithTheseMembers(
+async function expectRestartWithMembers(
   dataDir: string,
   positions: readonly number[],
   value: number,
 ): Promise<void> {
   const again = await start(dataDir);
   expect(again.positions()).toEqual(positions);
-  await agreeOnMembers(again);
-  for (const [before, url] of urlsOf(again).entries()) {
+  await expectSameMembers(again);
+  for (const [before, url] of getUrls(again).entries()) {
     expect((await increment(url)).value).toBe(value + before + 1);
   }
 }
@@ -126,33 +126,33 @@ test("a cluster under load grows to five, drops two members including the leader
   const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 3 });
   // Clients also try nodes that have left. Those do not answer.
-  const urls = [...urlsOf(cluster)];
+  const urls = [...getUrls(cluster)];
   const load = startLoad(urls, 6);
 
   for (const expected of [3, 4]) {
-    await acknowledges(load, 50);
+    await waitForAcks(load, 50);
     const position = await cluster.join();
     expect(position).toBe(expected);
-    expect((await statusAt(urlOf(cluster, position))).role).toMatch(/^(follower|leader)$/);
-    urls.push(urlOf(cluster, position));
+    expect((await statusAt(getUrl(cluster, position))).role).toMatch(/^(follower|leader)$/);
+    urls.push(getUrl(cluster, position));
   }
-  await agreeOnMembers(cluster);
+  await expectSameMembers(cluster);
 
   const leader = await leaderPosition(cluster);
   const other = [1, 2].find((position) => position !== leader) ?? 1;
   for (const position of [leader, other]) {
-    await acknowledges(load, 50);
+    await waitForAcks(load, 50);
     await cluster.leave(position);
     expect(cluster.nodes[position]?.pid()).toBeNull();
   }
-  await acknowledges(load, 50);
+  await waitForAcks(load, 50);
   const remaining = [0, 1, 2, 3, 4].filter((at) => at !== leader && at !== other);
   expect(cluster.positions()).toEqual(remaining);
-  await agreeOnMembers(cluster);
+  await expectSameMembers(cluster);
 
-  const value = await nothingLost(load, cluster);
+  const value = await expectNothingLost(load, cluster);
   await cluster.stop();
-  await goesOnWithTheseMembers(dataDir, remaining, value);
+  await expectRestartWithMembers(dataDir, remaining, value);
 });
 
 test("a member that is down for long is removed, and comes back as a new member", async () => {
@@ -161,22 +161,22 @@ test("a member that is down for long is removed, and comes back as a new member"
     nodeEnvironment: { REMOVE_AFTER_MS: "10000" },
   });
   const slots = async () => {
-    const rows = await getJson<readonly Row[]>(`${urlOf(cluster, 0)}/members`);
+    const rows = await getJson<readonly Row[]>(`${getUrl(cluster, 0)}/members`);
     return rows.filter(({ role }) => role !== "pending").map(({ slot }) => slot);
   };
   const before = await slots();
-  await increment(urlOf(cluster, 2));
+  await increment(getUrl(cluster, 2));
   await cluster.kill(2, "SIGKILL");
   await expect.poll(async () => (await slots()).length, patience).toBe(2);
-  expect((await increment(urlOf(cluster, 0))).value).toBe(2);
+  expect((await increment(getUrl(cluster, 0))).value).toBe(2);
   await expect(cluster.leave(2)).rejects.toThrow("node3 is not a member (the contract says: left)");
 
   await cluster.restart(2);
   await cluster.waitUntilServing(60_000);
-  await agreeOnMembers(cluster);
+  await expectSameMembers(cluster);
   // A freed slot stays unused for long, so a new slot shows that the node registered again.
   expect((await slots()).filter((slot) => !before.includes(slot))).toHaveLength(1);
-  expect((await increment(urlOf(cluster, 2))).value).toBe(3);
+  expect((await increment(getUrl(cluster, 2))).value).toBe(3);
 });
 
 test("a leave waits until the remaining members have a quorum", async () => {
@@ -184,30 +184,30 @@ test("a leave waits until the remaining members have a quorum", async () => {
   const cluster = await start(dataDir, { nodeCount: 3, nodeEnvironment });
   await cluster.kill(1, "SIGKILL");
   const lines: string[] = [];
-  const tell = (line: string) => lines.push(line);
+  const onLine = (line: string) => lines.push(line);
 
-  const tooEarly = cluster.leave(2, { onProgress: tell, timeoutMs: 3_000 });
+  const tooEarly = cluster.leave(2, { onProgress: onLine, timeoutMs: 3_000 });
 
   await expect(tooEarly).rejects.toThrow(/a quorum without it is live, 2 of 2; not live: node2/);
   await expect(tooEarly).rejects.toThrow("the request stands on the chain");
   expect(lines.join("\n")).toContain("departing: asked for on the chain");
-  expect((await increment(urlOf(cluster, 2))).value).toBe(1);
+  expect((await increment(getUrl(cluster, 2))).value).toBe(1);
 
   await cluster.restart(1);
   await cluster.leave(2);
   expect(cluster.positions()).toEqual([0, 1]);
-  await agreeOnMembers(cluster);
+  await expectSameMembers(cluster);
   // Nothing was written since, but their logs must still contain the removal.
   await cluster.stop();
-  await goesOnWithTheseMembers(dataDir, [0, 1], 1);
+  await expectRestartWithMembers(dataDir, [0, 1], 1);
 });
 
 test("a node that exits before joining returns its token, and the next node gets its own", async () => {
   const cluster = await start(temporaryFolder(), { nodeCount: 1, nodeEnvironment });
-  const tell = (line: string) => {
+  const onLine = (line: string) => {
     if (line.includes("started at")) void cluster.kill(1, "SIGKILL");
   };
-  await expect(cluster.join({ onProgress: tell })).rejects.toThrow("node2");
+  await expect(cluster.join({ onProgress: onLine })).rejects.toThrow("node2");
   expect(cluster.positions()).toEqual([0]);
 
   expect(await cluster.join()).toBe(2);
@@ -220,7 +220,7 @@ test("a node that exits before joining returns its token, and the next node gets
 test("an unfinished leave resumes at the next start", async () => {
   const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 2, nodeEnvironment });
-  await increment(urlOf(cluster, 1));
+  await increment(getUrl(cluster, 1));
   await cluster.kill(1, "SIGKILL");
   await expect(cluster.leave(0, { timeoutMs: 1_000 })).rejects.toThrow("has not left after 1 s");
   await cluster.stop();
@@ -229,8 +229,8 @@ test("an unfinished leave resumes at the next start", async () => {
 
   await expect.poll(() => again.positions(), patience).toEqual([1]);
   expect(again.nodes[0]?.pid()).toBeNull();
-  await agreeOnMembers(again);
-  expect((await increment(urlOf(again, 1))).value).toBe(2);
+  await expectSameMembers(again);
+  expect((await increment(getUrl(again, 1))).value).toBe(2);
   await expect(again.leave(1)).rejects.toThrow("node2 is the last member");
 });
 
@@ -238,30 +238,30 @@ test("stopping the cluster during a leave does not harm the other members", asyn
   const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 3 });
   const leaving = cluster.leave(2).catch(() => undefined);
-  await expect.poll(async () => (await statusAt(urlOf(cluster, 0))).members, patience).toBe(2);
+  await expect.poll(async () => (await statusAt(getUrl(cluster, 0))).members, patience).toBe(2);
   await cluster.stop();
   await leaving;
 
   const again = await start(dataDir);
   await expect.poll(() => again.positions(), patience).toEqual([0, 1]);
-  await agreeOnMembers(again);
-  expect((await increment(urlOf(again, 1))).value).toBe(1);
+  await expectSameMembers(again);
+  expect((await increment(getUrl(again, 1))).value).toBe(1);
 });
 
 test("a start does not wait for a node whose token was revoked, and can forget it", async () => {
   const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 3 });
-  await revokeTokenOf(cluster, 2);
-  await expect.poll(async () => (await statusAt(urlOf(cluster, 0))).members, patience).toBe(2);
-  const load = startLoad(urlsOf(cluster), 1);
-  await acknowledges(load, 1);
+  await revokeToken(cluster, 2);
+  await expect.poll(async () => (await statusAt(getUrl(cluster, 0))).members, patience).toBe(2);
+  const load = startLoad(getUrls(cluster), 1);
+  await waitForAcks(load, 1);
   const { acknowledged } = await load.stop();
   await cluster.stop();
 
   const lines: string[] = [];
   const again = await start(dataDir, { report: (line) => lines.push(line) });
   expect(lines.join("\n")).toMatch(/node3 +revoked by the owner, .*leave 3 --forget/);
-  expect((await increment(urlOf(again, 0))).value).toBe(acknowledged.length + 1);
+  expect((await increment(getUrl(again, 0))).value).toBe(acknowledged.length + 1);
   await expect(again.leave(2)).rejects.toThrow("(the contract says: revoked); --forget ends");
 
   await again.leave(2, { forget: true });

@@ -24,12 +24,12 @@ const servedWithinMs = 60_000;
 /** Each of the two cut-off members may be named once more, in vain. */
 const mandatesMax = 3;
 
-let levers: FaultInjectionHandle;
+let faultInjection: FaultInjectionHandle;
 
-afterAll(() => levers?.close());
+afterAll(() => faultInjection?.close());
 const cluster = useCluster(async (dataDir) => {
-  levers = await openFaultInjection(createLayout(dataDir), () => undefined);
-  return { nodeCount: 5, blockTimeSeconds: 2, ...levers };
+  faultInjection = await openFaultInjection(createLayout(dataDir), () => undefined);
+  return { nodeCount: 5, blockTimeSeconds: 2, ...faultInjection };
 });
 
 test.for([
@@ -37,26 +37,26 @@ test.for([
   { how: "cannot be heard", oneWay: true, isDeaf: false },
   { how: "cannot hear", oneWay: true, isDeaf: true },
 ])("a majority serves again soon after a minority with the leader $how", async (cut) => {
-  await untilCalm();
+  await waitForStableLeader();
   const [leader = 0, next = 0, ...rest] = await membersByRank();
   const unheard = cut.isDeaf ? rest : [leader, next];
   const numbers = unheard.map((position) => position + 1);
   const before = await mandateAt(rest);
   const cutMs = performance.now();
-  await levers.levers.applyFault({ kind: "partition", numbers, oneWay: cut.oneWay });
+  await faultInjection.levers.applyFault({ kind: "partition", numbers, oneWay: cut.oneWay });
   const served = await Promise.all(
-    rest.map((position) => pollUntil(() => writes(position), servedWithinMs)),
+    rest.map((position) => pollUntil(() => tryWrite(position), servedWithinMs)),
   );
   const seconds = ((performance.now() - cutMs) / 1_000).toFixed(1);
   const mandates = (await mandateAt(rest)) - before;
   console.info(`it ${cut.how}: served after ${seconds} s, by mandate ${mandates} since`);
-  await levers.levers.clearFaults();
+  await faultInjection.levers.clearFaults();
   expect(served).toEqual(rest.map(() => true));
   expect(mandates).toBeLessThanOrEqual(mandatesMax);
 });
 
 /** Earlier votes may still be on their way to the chain, so this waits until the leader has stayed for two blocks. */
-async function untilCalm(): Promise<void> {
+async function waitForStableLeader(): Promise<void> {
   const all = cluster.positions();
   const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   for (let last = -1; ; ) {
@@ -88,7 +88,7 @@ async function membersByRank(): Promise<readonly number[]> {
   return members.toSorted((a, b) => a.rank - b.rank).map(({ position }) => position);
 }
 
-function writes(position: number): Promise<boolean> {
+function tryWrite(position: number): Promise<boolean> {
   const { url = "" } = cluster.nodes[position] ?? {};
   return increment(url).then(
     () => true,

@@ -37,16 +37,16 @@ afterAll(async () => {
 beforeEach(({ skip }) => skip(typeof postgres === "string", String(postgres)));
 
 /** Signs a call only once, so that it takes effect only once, however often and wherever it is sent. */
-async function say(key: string, route: string, its: object): Promise<void> {
+async function sendSigned(key: string, route: string, payload: object): Promise<void> {
   nonce += 1;
   const [method = "", path = ""] = route.split(" ");
-  const body = signCall(key, cluster.deployment, { route, body: its, nonce });
+  const body = signCall(key, cluster.deployment, { route, body: payload, nonce });
   const headers = { "content-type": "application/json", "idempotency-key": `${nonce}` };
   const request = { method, headers, body: JSON.stringify(body) };
   const isTaken = async () => {
     for (const { url } of cluster.nodes) {
-      const answer = await fetch(url + path, request).catch(() => null);
-      if (answer?.ok) return true;
+      const response = await fetch(url + path, request).catch(() => null);
+      if (response?.ok) return true;
     }
     return false;
   };
@@ -55,30 +55,33 @@ async function say(key: string, route: string, its: object): Promise<void> {
 
 async function createJobs(count: number): Promise<void> {
   const deadline = Math.floor(Date.now() / 1_000) + 86_400;
-  const its = { kind: "wasm", module: `bafkrei${"a".repeat(52)}`, deadline };
+  const jobSpec = { kind: "wasm", module: `bafkrei${"a".repeat(52)}`, deadline };
   for (let made = 0; made < count; made += 1) {
-    await say(creator, "POST /api/v1/jobs", { ...its, requirements: { cpu: 1, memoryMb: 64 } });
+    await sendSigned(creator, "POST /api/v1/jobs", {
+      ...jobSpec,
+      requirements: { cpu: 1, memoryMb: 64 },
+    });
   }
 }
 
 const registerWorker = (byte: string) =>
-  say(`0x${byte.repeat(32)}`, "POST /api/v1/workers/register", {
+  sendSigned(`0x${byte.repeat(32)}`, "POST /api/v1/workers/register", {
     capabilities: { cpu: 2, memoryMb: 2_048, docker: false, wasm: true },
   });
 
-async function ask<T>(path: string): Promise<T> {
-  const answers = cluster.nodes.map(({ url }) => getJson<T>(`${url}/api/v1/${path}`));
-  return await Promise.any(answers);
+async function fetchFromAny<T>(path: string): Promise<T> {
+  const responses = cluster.nodes.map(({ url }) => getJson<T>(`${url}/api/v1/${path}`));
+  return await Promise.any(responses);
 }
 
 type Job = { readonly id: string; readonly status: string; readonly events: number };
 type Worker = { readonly address: string; readonly reputation: number };
 type Event = { readonly source: string; readonly nth: number; readonly blockHash: string };
 
-async function inCluster() {
-  const jobs = await ask<readonly Job[]>("jobs?limit=200");
-  const workers = await ask<readonly Worker[]>("workers?limit=200");
-  const events = await ask<readonly Event[]>("events?limit=1000");
+async function readCluster() {
+  const jobs = await fetchFromAny<readonly Job[]>("jobs?limit=200");
+  const workers = await fetchFromAny<readonly Worker[]>("workers?limit=200");
+  const events = await fetchFromAny<readonly Event[]>("events?limit=1000");
   return {
     jobs: jobs.map(({ id, status, events }) => `${id} ${status} ${events}`).sort(),
     workers: workers.map(({ address, reputation }) => `${address} ${reputation}`).sort(),
@@ -86,7 +89,7 @@ async function inCluster() {
   };
 }
 
-async function inDatabase() {
+async function readDatabase() {
   const rows = async (columns: string, from: string) => {
     const found = await server.query(`SELECT concat_ws(' ', ${columns}) AS row FROM ${from}`);
     return found.map(({ row }) => String(row)).sort();
@@ -99,10 +102,10 @@ async function inDatabase() {
   };
 }
 
-const untilMirrored = () =>
+const waitUntilMirrored = () =>
   expect
     .poll(async () => {
-      const [its, copied] = [await inCluster(), await inDatabase().catch(() => null)];
+      const [its, copied] = [await readCluster(), await readDatabase().catch(() => null)];
       return JSON.stringify(copied) === JSON.stringify(its) ? "the same" : { its, copied };
     }, patience)
     .toBe("the same");
@@ -111,12 +114,12 @@ test("a cluster works without its mirror database, which catches up later", asyn
   await registerWorker("a1");
   // Deadlines need the chain's time, and members read it only once there is a worker.
   const chainTime = async () =>
-    (await ask<{ chainTime: unknown }>("events/summary/stats")).chainTime;
+    (await fetchFromAny<{ chainTime: unknown }>("events/summary/stats")).chainTime;
   await expect.poll(chainTime, patience).not.toBe(null);
   await createJobs(3);
   await server.begin();
-  await untilMirrored();
-  const { jobs, workers, events } = await inDatabase();
+  await waitUntilMirrored();
+  const { jobs, workers, events } = await readDatabase();
   expect(jobs).toHaveLength(3);
   expect(workers).toEqual([`${signerAddress(`0x${"a1".repeat(32)}`)} 500`]);
   expect(events).not.toEqual([]);
@@ -126,17 +129,17 @@ test("the mirror has no gaps or duplicates after a wiped database and a killed l
   await createJobs(2);
   await server.throwAway();
   await createJobs(2);
-  const leads = await leaderPosition(cluster);
-  await cluster.kill(leads, "SIGKILL");
+  const leader = await leaderPosition(cluster);
+  await cluster.kill(leader, "SIGKILL");
   await server.begin();
   await createJobs(2);
   await registerWorker("b0");
-  await untilMirrored();
-  await cluster.restart(leads);
+  await waitUntilMirrored();
+  await cluster.restart(leader);
   await createJobs(1);
   await cluster.waitUntilServing(60_000);
-  await untilMirrored();
-  expect((await inDatabase()).jobs).toHaveLength(10);
+  await waitUntilMirrored();
+  expect((await readDatabase()).jobs).toHaveLength(10);
 });
 
 test("no log has the database's password", async () => {

@@ -58,12 +58,12 @@ const put = (etcd: Etcd, key: string, value: string, lease = "0") =>
   etcd.ask("kv/put", { key: btoa(key), value: btoa(value), lease });
 
 async function move(...args: readonly string[]) {
-  const places = ["--from", oldUrl, "--to", nextUrl, "--rpc", oldCluster.rpcUrl];
-  const { exitCode, document } = await main([...places, ...args]);
+  const targetArgs = ["--from", oldUrl, "--to", nextUrl, "--rpc", oldCluster.rpcUrl];
+  const { exitCode, document } = await main([...targetArgs, ...args]);
   return { exitCode, ...document };
 }
 
-const saying = (...parts: readonly string[]): unknown =>
+const containingTexts = (...parts: readonly string[]): unknown =>
   expect.arrayContaining(parts.map((part) => expect.stringContaining(part)));
 
 async function vote(...args: readonly string[]): Promise<string> {
@@ -78,7 +78,7 @@ async function pass(seconds: number): Promise<void> {
 }
 
 /** The clients' keys with their values. */
-async function keysIn(etcd: Etcd): Promise<Readonly<Record<string, string>>> {
+async function readKeys(etcd: Etcd): Promise<Readonly<Record<string, string>>> {
   const all = { key: btoa("\0"), range_end: btoa("\0") };
   const { kvs = [] } = (await etcd.ask("kv/range", all)) as {
     kvs?: { key: string; value: string }[];
@@ -100,18 +100,18 @@ async function turnPermissionsOn(etcd: Etcd, url: string, password: string): Pro
 /**
  * Runs a move through a proxy in front of the new cluster.
  *
- * @param afterWrite is called once the cluster has answered a write; false: the answer is lost
+ * @param afterWrite is called once the cluster has answered a write; if it returns false, the response is dropped
  */
-async function moveWatched(afterWrite: () => Promise<boolean>, ...args: readonly string[]) {
-  const proxy = createServer(async (asked, answer) => {
-    const { method, headers, url = "" } = asked;
-    const body = await buffer(asked);
+async function moveThroughProxy(afterWrite: () => Promise<boolean>, ...args: readonly string[]) {
+  const proxy = createServer(async (incoming, outgoing) => {
+    const { method, headers, url = "" } = incoming;
+    const body = await buffer(incoming);
     const isWrite =
       method === "PUT" || /\/(add|grant|put)$/.test(url) || /request_(put|delete)/.test(`${body}`);
     request(nextUrl + url, { method, headers }, async (response) => {
       const bytes = await buffer(response);
-      if (isWrite && !(await afterWrite())) answer.destroy();
-      else answer.writeHead(response.statusCode ?? 502, response.headers).end(bytes);
+      if (isWrite && !(await afterWrite())) outgoing.destroy();
+      else outgoing.writeHead(response.statusCode ?? 502, response.headers).end(bytes);
     }).end(body);
   });
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
@@ -136,13 +136,13 @@ test("a move in the wrong direction is refused", async () => {
   await expect(move(...backwards)).rejects.toThrow(`the contract of ${oldUrl} is older`);
   await put(next, "in use", "1");
   await expect(move("--overwrite")).rejects.toThrow("only the cluster in --to has keys of clients");
-  expect(await keysIn(next)).toEqual({ "in use": "1" });
+  expect(await readKeys(next)).toEqual({ "in use": "1" });
   await next.ask("kv/deleterange", { key: btoa("in use") });
 });
 
 test("a move warns of changed secrets, and of a governance that no member follows", async () => {
   expect(await move("--dry-run")).toMatchObject({
-    notes: saying("other secrets and wallets", "do not follow its governance"),
+    notes: containingTexts("other secrets and wallets", "do not follow its governance"),
   });
 });
 
@@ -165,9 +165,9 @@ test("nothing is copied while a reward is unpaid, or a proposal concerns the old
   expect(await move("--despite-unsettled", "--dry-run")).toMatchObject({
     exitCode: 0,
     state: "ready",
-    notes: saying("c1", id, "Once the new members follow"),
+    notes: containingTexts("c1", id, "Once the new members follow"),
   });
-  expect(await keysIn(next)).toEqual({});
+  expect(await readKeys(next)).toEqual({});
 
   await workload([shop, "--role", "shop", ...local(), "--yes"]);
   await pass(31);
@@ -211,8 +211,9 @@ test("a move resumes after an interruption at any write, and detects writes to t
     interruptions += 1;
     return false;
   };
-  // A role, its permission, two users, one user's role, three lots of keys, and four of the five contracts to follow.
-  for (let run = 1; run <= 12; run += 1) await expect(moveWatched(interrupt)).rejects.toThrow();
+  // A role, its permission, two users, one user's role, three batches of keys, and four of the five contracts to follow.
+  for (let run = 1; run <= 12; run += 1)
+    await expect(moveThroughProxy(interrupt)).rejects.toThrow();
   expect(interruptions).toBe(12);
 
   const writeMeanwhile = async () => {
@@ -220,7 +221,7 @@ test("a move resumes after an interruption at any write, and detects writes to t
     await old.ask("kv/deleterange", { key: btoa("gone") });
     return true;
   };
-  expect(await moveWatched(writeMeanwhile)).toMatchObject({
+  expect(await moveThroughProxy(writeMeanwhile)).toMatchObject({
     exitCode: 1,
     state: "changedDuringCopy",
     lateKeys: ["shop/1", "gone"],
@@ -233,7 +234,7 @@ test("a move resumes after an interruption at any write, and detects writes to t
   expect(await move("--overwrite", "--dry-run")).toMatchObject({ state: "ready", ...losses });
   const counts = { keys: 3, users: 2, roles: 1 };
   expect(await move("--overwrite")).toMatchObject({ state: "copied", ...counts, ...losses });
-  expect(await keysIn(next)).toEqual({ "shop/1": "closed" });
+  expect(await readKeys(next)).toEqual({ "shop/1": "closed" });
 });
 
 test("the new cluster has the counter, the flags, the users' rights and the stakes", async () => {
@@ -302,8 +303,8 @@ test("later runs still report merged users, extra rights, and contracts to follo
   await expect.poll(async () => (await fetch(source, { headers })).status).toBe(404);
   expect(await move()).toMatchObject({
     exitCode: 1,
-    toDo: saying("Have the new members follow"),
-    notes: saying("role extra", "roles of their namesakes", "Once the new members follow"),
+    toDo: containingTexts("Have the new members follow"),
+    notes: containingTexts("role extra", "roles of their namesakes", "Once the new members follow"),
   });
   await fetch(source, { method: "PUT", headers, body });
 });
@@ -318,6 +319,6 @@ test("a finished move undoes nothing in the new cluster, and reports late writes
     state: "changedAfterCopy",
     lateKeys: ["late"],
   });
-  expect(await keysIn(next)).toEqual({ "shop/2": "new" });
+  expect(await readKeys(next)).toEqual({ "shop/2": "new" });
   expect(await next.ask("auth/user/list", {})).toMatchObject({ users: [shop, "root"] });
 });

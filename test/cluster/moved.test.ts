@@ -25,8 +25,8 @@ const cluster = useCluster({
     number === third + 1 ? { ...command, env: { ...command.env, ...overrides } } : command,
 });
 
-const urlOf = (position: number): string => cluster.nodes[position]?.url ?? "";
-const ask = (method: string, ...params: readonly unknown[]) =>
+const getUrl = (position: number): string => cluster.nodes[position]?.url ?? "";
+const callRpc = (method: string, ...params: readonly unknown[]) =>
   createRpcEndpoint(cluster.rpcUrl, 0, patienceMs).call(method, params);
 const isServing = async (url: string) => (await fetch(`${url}/health`).catch(() => null))?.ok;
 
@@ -42,31 +42,31 @@ const events = new Map(
 );
 
 /** The contract's events since that block. A restart ends with an announcement. */
-async function untilAnnounced(fromBlock: unknown): Promise<readonly string[]> {
+async function waitForAnnouncement(fromBlock: unknown): Promise<readonly string[]> {
   const address = cluster.deployment.contract;
-  const told = async () => {
-    const logs = await ask("eth_getLogs", { address, fromBlock, topics: [[...events.keys()]] });
+  const fetchEventNames = async () => {
+    const logs = await callRpc("eth_getLogs", { address, fromBlock, topics: [[...events.keys()]] });
     return (logs as { topics: `0x${string}`[] }[]).map(({ topics }) =>
       events.get(topics[0] ?? "0x"),
     );
   };
-  await expect.poll(told, patience).toContain("BootAnnounced");
-  return (await told()).map(String);
+  await expect.poll(fetchEventNames, patience).toContain("BootAnnounced");
+  return (await fetchEventNames()).map(String);
 }
 
 async function nextBlock(): Promise<string> {
-  return `0x${(Number(await ask("eth_blockNumber")) + 1).toString(16)}`;
+  return `0x${(Number(await callRpc("eth_blockNumber")) + 1).toString(16)}`;
 }
 
 test("a restart at the same addresses announces only the boot to the contract", async () => {
   const from = await nextBlock();
   await restartThird({});
   await cluster.waitUntilServing(60_000);
-  expect(await untilAnnounced(from)).toEqual(["BootAnnounced"]);
+  expect(await waitForAnnouncement(from)).toEqual(["BootAnnounced"]);
 });
 
 test("a member that is killed and comes back with other ports serves again, and is reached there", async () => {
-  const { value } = await increment(urlOf(first));
+  const { value } = await increment(getUrl(first));
   const from = await nextBlock();
   const { http, peer } = getNodePorts(basePort, 50);
   const endpoint = `http://${host}:${http}`;
@@ -76,7 +76,7 @@ test("a member that is killed and comes back with other ports serves again, and 
     PEER_ENDPOINT: `${host}:${peer}`,
     PEER_PORT: `${peer}`,
   });
-  expect(await untilAnnounced(from)).toEqual([
+  expect(await waitForAnnouncement(from)).toEqual([
     "PeerEndpointUpdated",
     "EndpointUpdated",
     "BootAnnounced",
@@ -85,7 +85,7 @@ test("a member that is killed and comes back with other ports serves again, and 
   expect((await increment(endpoint)).value).toBe(value + 1);
 
   const listed = async () =>
-    (await getJson<readonly Row[]>(`${urlOf(first)}/members`)).map((row) => row.endpoint);
+    (await getJson<readonly Row[]>(`${getUrl(first)}/members`)).map((row) => row.endpoint);
   // Each node polls the chain at its own pace.
   await expect.poll(listed, patience).toContain(endpoint);
   // While another member is down, commits need this one.
@@ -93,7 +93,7 @@ test("a member that is killed and comes back with other ports serves again, and 
   await expect
     .poll(
       () =>
-        increment(urlOf(first)).then(
+        increment(getUrl(first)).then(
           () => true,
           () => false,
         ),
@@ -106,20 +106,22 @@ test("a member that is killed and comes back with other ports serves again, and 
 
 test("a member that cannot pay to update its address serves at the old one, and reports the lack of gas", async () => {
   const { ENDPOINT: endpoint = "", PEER_ENDPOINT: peerEndpoint = "" } = overrides;
-  const rows = await getJson<readonly Row[]>(`${urlOf(first)}/members`);
+  const rows = await getJson<readonly Row[]>(`${getUrl(first)}/members`);
   const wallet = rows.find((row) => row.endpoint === endpoint)?.wallet;
   const [, port] = peerEndpoint.split(":");
-  await ask("anvil_setBalance", wallet, "0x0");
+  await callRpc("anvil_setBalance", wallet, "0x0");
   await restartThird({ ...overrides, PEER_ENDPOINT: `localhost:${port}` });
 
   await expect.poll(() => isServing(endpoint), patience).toBe(true);
   const waitingFor = async () =>
     (await getJson<Status & { readonly waitingFor?: string }>(`${endpoint}/status`)).waitingFor;
-  const lacks = `the contract lists ${host}:${port} as PEER_ENDPOINT, and cannot be told of localhost:${port}`;
-  await expect.poll(waitingFor, patience).toMatch(new RegExp(`${lacks}: .*[Ii]nsufficient funds`));
+  const expectedMessage = `the contract lists ${host}:${port} as PEER_ENDPOINT, and cannot be told of localhost:${port}`;
+  await expect
+    .poll(waitingFor, patience)
+    .toMatch(new RegExp(`${expectedMessage}: .*[Ii]nsufficient funds`));
   await getJson<Counter>(`${endpoint}/counter?consistency=linearizable`);
 
-  await ask("anvil_setBalance", wallet, "0xde0b6b3a7640000");
+  await callRpc("anvil_setBalance", wallet, "0xde0b6b3a7640000");
   await expect.poll(waitingFor, patience).toBeUndefined();
   await expect.poll(() => isServing(endpoint), patience).toBe(true);
 });

@@ -9,12 +9,12 @@ import { useCluster } from "../support/cluster.ts";
 
 /** Memory per node: for code, about 25,000 log entries, and full queues. */
 const rssMiBMax = 512;
-/** The same limits as in parts/member.ts and guard.ts. */
+/** The same limits as in startup/member.ts and guard.ts. */
 const callsWaitingMax = 4_096;
 const writesAllowedMax = 1_024;
 const seconds = 6;
 const times = 5;
-const lookEveryMs = 250;
+const sampleIntervalMs = 250;
 
 // On a busy machine a node may not run for a second. Load alone must never cause this.
 const cluster = useCluster({ nodeEnvironment: { SUSPECT_AFTER_MS: "3000" } });
@@ -26,16 +26,16 @@ test("the cluster sheds load at five times its capacity, applies each write once
   const capacity = await closedLoop({ targets: writes(), connections: 96, seconds: 3 });
   const [before, termBefore] = [await counter(), await term()];
   const watching = watch();
-  const asked = { urls: urls(), seconds, timeoutMs: 5_000 };
+  const options = { urls: urls(), seconds, timeoutMs: 5_000 };
   const perSecond = times * capacity.perSecond;
   const [load, status] = await Promise.all([
-    openLoop({ ...asked, perSecond, connections: 4_500, depthMax: 1 }),
-    probe({ ...asked, perSecond: 20 }),
+    openLoop({ ...options, perSecond, connections: 4_500, depthMax: 1 }),
+    probe({ ...options, perSecond: 20 }),
   ]);
-  const most = await watching.stop();
+  const peak = await watching.stop();
   const { p50, p99 } = status.latencyMs;
   console.info(
-    `capacity ${capacity.perSecond.toFixed(0)}/s; ${JSON.stringify({ ...load.byStatus, ...most })}; ` +
+    `capacity ${capacity.perSecond.toFixed(0)}/s; ${JSON.stringify({ ...load.byStatus, ...peak })}; ` +
       `/status p50 ${p50.toFixed(1)} ms, p99 ${p99.toFixed(1)} ms`,
   );
 
@@ -50,9 +50,9 @@ test("the cluster sheds load at five times its capacity, applies each write once
   expect(await term()).toBe(termBefore);
   expect(status.terms).toEqual([termBefore]);
   expect(status.answered).toBe(status.asked);
-  expect(most.rssMiB).toBeLessThan(rssMiBMax);
-  expect(most.callsWaiting).toBeLessThanOrEqual(callsWaitingMax);
-  expect(most.writesUnderWay).toBeLessThanOrEqual(writesAllowedMax);
+  expect(peak.rssMiB).toBeLessThan(rssMiBMax);
+  expect(peak.callsWaiting).toBeLessThanOrEqual(callsWaitingMax);
+  expect(peak.writesUnderWay).toBeLessThanOrEqual(writesAllowedMax);
 });
 
 test("the cluster serves normally after an overload", async () => {
@@ -66,26 +66,26 @@ const term = async () => (await getJson<Status>(`${urls()[0]}/status`)).term;
 
 /** Samples all nodes at intervals, and keeps the highest values. */
 function watch() {
-  const most = { rssMiB: 0, callsWaiting: 0, writesUnderWay: 0 };
-  const looks: Promise<void>[] = [];
+  const peak = { rssMiB: 0, callsWaiting: 0, writesUnderWay: 0 };
+  const samples: Promise<void>[] = [];
   const timer = setInterval(() => {
-    looks.push(...cluster.nodes.map(look));
-  }, lookEveryMs);
+    samples.push(...cluster.nodes.map(sample));
+  }, sampleIntervalMs);
 
-  async function look(node: ClusterNode): Promise<void> {
+  async function sample(node: ClusterNode): Promise<void> {
     const metrics = await (await fetch(`${node.url}/metrics`)).text();
     const read = (name: string) =>
       Number(new RegExp(`^dstack_cluster_${name} (\\d+)$`, "m").exec(metrics)?.[1]);
-    most.rssMiB = Math.max(most.rssMiB, Math.round(readProcessUsage(node)?.rssMiB ?? 0));
-    most.callsWaiting = Math.max(most.callsWaiting, read("calls_waiting"));
-    most.writesUnderWay = Math.max(most.writesUnderWay, read("writes_under_way"));
+    peak.rssMiB = Math.max(peak.rssMiB, Math.round(readProcessUsage(node)?.rssMiB ?? 0));
+    peak.callsWaiting = Math.max(peak.callsWaiting, read("calls_waiting"));
+    peak.writesUnderWay = Math.max(peak.writesUnderWay, read("writes_under_way"));
   }
 
   return {
     async stop() {
       clearInterval(timer);
-      await Promise.all(looks);
-      return most;
+      await Promise.all(samples);
+      return peak;
     },
   };
 }

@@ -97,25 +97,25 @@ test(
   async () => {
     const env = await environmentWith(oldest);
     const service = join(folder, "my-rooms");
-    const type = async (script: string, cwd = service) =>
+    const runShell = async (script: string, cwd = service) =>
       (await execute("bash", ["-ec", script], { cwd, env })).stdout;
-    await type("npx dstack-cluster new my-rooms", folder);
+    await runShell("npx dstack-cluster new my-rooms", folder);
     // As a workspace it gets its own copy of the package, and shares that one's dependencies.
-    await type("npm pkg set 'workspaces[]=my-rooms'", folder);
+    await runShell("npm pkg set 'workspaces[]=my-rooms'", folder);
     await install(folder);
-    expect(await type("npm test")).toMatch(/^# pass 2$/m);
+    expect(await runShell("npm test")).toMatch(/^# pass 2$/m);
 
     const readme = await readFile(join(service, "README.md"), "utf8");
     const [, steps = ""] = /```sh\n(npm start.*?)```/s.exec(readme) ?? [];
     const basePort = await findBasePort(3);
-    onTestFinished(async () => void (await type("npm stop")));
+    onTestFinished(async () => void (await runShell("npm stop")));
     expect(steps).toContain("fault kill leader");
-    const shown = await type(
+    const output = await runShell(
       steps
         .replace(/:808([123])/g, (_, digit) => `:${basePort + Number(digit) - 1}`)
         .replace("--detach", `--detach --base-port ${basePort}`),
     );
-    expect(shown).toContain('{"a1":{"guest":"Ada"}}');
+    expect(output).toContain('{"a1":{"guest":"Ada"}}');
   },
   installMs,
 );
@@ -126,7 +126,7 @@ async function environmentWith(version: string): Promise<NodeJS.ProcessEnv> {
   const outside = path.split(":").filter((entry) => !entry.startsWith(resolve("node_modules")));
   return {
     ...process.env,
-    PATH: [await nodeOf(version), ...outside].join(":"),
+    PATH: [await installNode(version), ...outside].join(":"),
     XDG_CACHE_HOME: join(folder, "cache"),
     NODE_COMPILE_CACHE: undefined,
     // The package must start its own nodes, not the bundles of the clone.
@@ -138,20 +138,20 @@ async function write(file: string, text: string): Promise<void> {
   await writeFile(join(folder, file), text);
 }
 
-function install(place: string, ...packages: readonly string[]): Promise<unknown> {
-  return execute("npm", ["install", "--ignore-scripts", ...packages], { cwd: place });
+function install(directory: string, ...packages: readonly string[]): Promise<unknown> {
+  return execute("npm", ["install", "--ignore-scripts", ...packages], { cwd: directory });
 }
 
 /** @returns the folder with that version's program */
-async function nodeOf(version: string): Promise<string> {
+async function installNode(version: string): Promise<string> {
   if (version === process.versions.node) return dirname(process.execPath);
-  const place = join(folder, `node-${version}`);
+  const directory = join(folder, `node-${version}`);
   const { platform, arch } = process;
   const source = `node${platform === "darwin" && arch === "arm64" ? "-bin" : ""}-${platform}-${arch}`;
-  if (!existsSync(place)) {
-    await mkdir(place);
-    await writeFile(join(place, "package.json"), "{}");
-    await install(place, `${source}@${version}`);
+  if (!existsSync(directory)) {
+    await mkdir(directory);
+    await writeFile(join(directory, "package.json"), "{}");
+    await install(directory, `${source}@${version}`);
   }
-  return dirname(join(place, "node_modules", source, "bin/node"));
+  return dirname(join(directory, "node_modules", source, "bin/node"));
 }

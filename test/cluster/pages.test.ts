@@ -29,7 +29,7 @@ test.skipIf(!hasEtcdctl)("the docs' examples work on a cluster as described", as
   const env = { ...process.env, DSTACK_CLUSTER_DATA_DIR: place.dataDir };
 
   for (const { page, has, shows } of examples) {
-    const typed = shellIn(page, has)
+    const typed = findShellBlock(page, has)
       .replace(/:808([123])/g, (_, digit) => `:${basePort + Number(digit) - 1}`)
       .replaceAll("npx dstack-cluster", resolve("scripts/dstack-cluster.js"))
       .replace(/^scripts\//m, "$PWD/scripts/")
@@ -42,7 +42,7 @@ test.skipIf(!hasEtcdctl)("the docs' examples work on a cluster as described", as
 });
 
 /** The block of shell commands that contains this text. */
-function shellIn(page: string, text: string): string {
+function findShellBlock(page: string, text: string): string {
   const blocks = readFileSync(page, "utf8").matchAll(/```sh\n(.*?)```/gs);
   const found = [...blocks].map(([, block = ""]) => block).find((block) => block.includes(text));
   if (found === undefined) throw new Error(`${page} has no example with ${text}`);

@@ -15,12 +15,12 @@ const gone = { connected: false, roundTripMs: null, lastHeardMs: expect.any(Numb
 
 test("a partitioned member shows as disconnected, with the age of its last message, until it is healed", async () => {
   const dataDir = temporaryFolder();
-  const levers = await openFaultInjection(createLayout(dataDir), (line) =>
+  const faultInjection = await openFaultInjection(createLayout(dataDir), (line) =>
     expect.unreachable(line),
   );
-  onTestFinished(() => levers.close());
+  onTestFinished(() => faultInjection.close());
   const basePort = await findBasePort(3);
-  const cluster = await startCluster({ dataDir, nodeCount: 3, basePort, ...levers });
+  const cluster = await startCluster({ dataDir, nodeCount: 3, basePort, ...faultInjection });
   onTestFinished(() => cluster.stop());
 
   const [own, other, cut] = cluster.nodes.map(({ url }) => url);
@@ -30,8 +30,8 @@ test("a partitioned member shows as disconnected, with the age of its last messa
     return [other, cut].map((url) => peers.find(({ endpoint }) => endpoint === url));
   };
   await expect.poll(channels, patience).toMatchObject([up, up]);
-  await levers.levers.applyFault({ kind: "partition", numbers: [3], oneWay: false });
+  await faultInjection.levers.applyFault({ kind: "partition", numbers: [3], oneWay: false });
   await expect.poll(channels, patience).toMatchObject([up, gone]);
-  await levers.levers.clearFaults();
+  await faultInjection.levers.clearFaults();
   await expect.poll(channels, patience).toMatchObject([up, up]);
 });

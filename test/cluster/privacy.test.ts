@@ -40,11 +40,11 @@ const clientAddress = "127.0.91.17";
 const cluster = useCluster();
 
 /** A request as the member's host sees it over plain HTTP. */
-type Seen = { readonly to: string; readonly path: string; readonly all: string };
+type ObservedRequest = { readonly to: string; readonly path: string; readonly all: string };
 
 /** @param from the client's address */
-function clientSeenBy(
-  seen: Seen[],
+function createObservedClient(
+  seen: ObservedRequest[],
   options: Partial<ClientOptions> = {},
   from: string | undefined = undefined,
 ) {
@@ -57,16 +57,16 @@ function clientSeenBy(
     seen.push({ to: origin, path: pathname, all });
     return send(String(url), { method: init.method ?? "GET", headers, localAddress: from }, body);
   };
-  const given = { members, oblivious: true, fetch: fetch as typeof globalThis.fetch };
-  return createClient({ ...given, ...options });
+  const defaults = { members, oblivious: true, fetch: fetch as typeof globalThis.fetch };
+  return createClient({ ...defaults, ...options });
 }
 
 function send(url: string, options: RequestOptions, body: Buffer) {
   return new Promise<Response>((resolve, reject) => {
-    const sent = request(url, options, async (answer) => {
-      const pieces = await answer.toArray().catch(reject);
-      const type = answer.headers["content-type"] ?? "";
-      const init = { status: answer.statusCode ?? 0, headers: { "content-type": type } };
+    const sent = request(url, options, async (response) => {
+      const pieces = await response.toArray().catch(reject);
+      const type = response.headers["content-type"] ?? "";
+      const init = { status: response.statusCode ?? 0, headers: { "content-type": type } };
       if (pieces) resolve(new Response(Buffer.concat(pieces), init));
     });
     sent.on("error", reject).end(body);
@@ -79,21 +79,23 @@ const keysAt = (url = "") =>
   getJson<{ readonly keys: readonly KeyStatement[] }>(`${url}/api/v1/privacy/keys`);
 
 /** The members that relayed and answered the newest call. */
-async function rolesIn(seen: readonly Seen[]) {
+async function findRoles(seen: readonly ObservedRequest[]) {
   const { to, path } = seen.findLast((each) => each.path.includes("/relay/")) ?? expect.fail();
   const gateway = (await relays()).find(({ member }) => path.endsWith(member));
   return { relay: to, gateway: gateway?.endpoint ?? expect.fail() };
 }
 
 test("a command is relayed by one member and answered by another, and counted at both", async () => {
-  const seen: Seen[] = [];
-  const client = clientSeenBy(seen).service<typeof counter>();
+  const seen: ObservedRequest[] = [];
+  const client = createObservedClient(seen).service<typeof counter>();
   expect(await client.call("POST /increment", { body: { by: 3 } })).toMatchObject({ value: 3 });
-  const { relay, gateway } = await rolesIn(seen);
+  const { relay, gateway } = await findRoles(seen);
   expect(relay).not.toBe(gateway);
   expect(seen.map(({ to }) => to)).not.toContain(gateway);
   for (const { all } of seen) expect(all).not.toContain("increment");
-  const counts = (await relays()).map(({ endpoint, ...its }) => [endpoint, its] as const);
+  const counts = (await relays()).map(
+    ({ endpoint, ...statement }) => [endpoint, statement] as const,
+  );
   expect(Object.fromEntries(counts)).toMatchObject({
     [relay]: { isHealthy: true, relayed: 1, answered: 0 },
     [gateway]: { isHealthy: true, relayed: 0, answered: 1 },
@@ -103,32 +105,32 @@ test("a command is relayed by one member and answered by another, and counted at
 test("the relay's memory never has the path, and the gateway's never has the client's address", async ({
   skip,
 }) => {
-  const pidOf = (url: string) =>
+  const getPid = (url: string) =>
     cluster.nodes.find((node) => node.url === url)?.pid() ?? expect.fail();
   const memory = `/proc/${cluster.nodes[0]?.pid()}/mem`;
   if (!(await isReadable(memory))) return skip(`${memory} cannot be read`);
   // Makes the same member answer all of its calls.
   vi.spyOn(Math, "random").mockReturnValue(0);
   onTestFinished(() => void vi.restoreAllMocks());
-  const seen: Seen[] = [];
-  const client = clientSeenBy(seen, {}, clientAddress).service<typeof flags>();
+  const seen: ObservedRequest[] = [];
+  const client = createObservedClient(seen, {}, clientAddress).service<typeof flags>();
   const name = `secret-${randomUUID()}`;
-  const ask = () => client.call("GET /flags/:name", { params: { name } });
-  await expect(ask()).rejects.toMatchObject({ code: "flag.unknown", problem: { name } });
-  const { relay, gateway } = await rolesIn(seen);
+  const getFlag = () => client.call("GET /flags/:name", { params: { name } });
+  await expect(getFlag()).rejects.toMatchObject({ code: "flag.unknown", problem: { name } });
+  const { relay, gateway } = await findRoles(seen);
   const has = async (url: string, text: string) => {
-    await ask().catch(() => undefined);
-    return isInMemory(pidOf(url), text);
+    await getFlag().catch(() => undefined);
+    return isInMemory(getPid(url), text);
   };
   await expect.poll(() => has(gateway, name)).toBe(true);
   await expect.poll(() => has(relay, clientAddress)).toBe(true);
-  expect(await rolesIn(seen)).toEqual({ relay, gateway });
+  expect(await findRoles(seen)).toEqual({ relay, gateway });
   expect(await has(relay, name)).toBe(false);
   expect(await has(gateway, clientAddress)).toBe(false);
 });
 
 /** Checks keys for this cluster, where the simulator replaces Intel. */
-function checkOfKeys() {
+function createKeyCheck() {
   const { socketDir = "", basePort = 0 } = readRecord(cluster.layout.record) ?? {};
   const root = readFileSync(attestationRoot(socketDir), "utf8");
   const pccs = `http://127.0.0.1:${getPccsPort(basePort)}`;
@@ -138,36 +140,41 @@ function checkOfKeys() {
 test("a call fails immediately if no member verifies under the given root", async () => {
   const check = checkKeysBy({ rpc: cluster.rpcUrl, contract: cluster.deployment.contract });
   const options = { oblivious: { check }, timeoutMs: 86_400_000 };
-  const call = clientSeenBy([], options).service<typeof counter>().call("GET /counter");
+  const call = createObservedClient([], options).service<typeof counter>().call("GET /counter");
   await expect(call).rejects.toThrow(/^no member can be asked: .*chain of trust/);
 });
 
 test("signed and quoted keys are accepted without another witness", async () => {
-  const seen: Seen[] = [];
-  const check = checkOfKeys();
-  const client = clientSeenBy(seen, { oblivious: { check } }).service<typeof counter>();
+  const seen: ObservedRequest[] = [];
+  const check = createKeyCheck();
+  const client = createObservedClient(seen, { oblivious: { check } }).service<typeof counter>();
   expect(await client.call("GET /counter")).toMatchObject({ value: 3 });
   expect(new Set(seen.filter(({ path }) => path !== "/members").map(({ to }) => to)).size).toBe(1);
 });
 
 test("a relay that substitutes its own key for a member's is detected", async () => {
-  const check = checkOfKeys();
+  const check = createKeyCheck();
   const [relay = "", other = ""] = cluster.nodes.map(({ url }) => url);
   const { keys } = await keysAt(relay);
-  const its = keys.find(({ endpoint }) => endpoint === other) ?? expect.fail();
-  await check(its, relay);
-  await expect(check(its, other)).rejects.toThrow("it is the relay's");
+  const statement = keys.find(({ endpoint }) => endpoint === other) ?? expect.fail();
+  await check(statement, relay);
+  await expect(check(statement, other)).rejects.toThrow("it is the relay's");
   const elsewhere = other.replace("127.0.0.1", "localhost");
-  await expect(check(its, elsewhere)).rejects.toThrow("the contract lists no member at");
+  await expect(check(statement, elsewhere)).rejects.toThrow("the contract lists no member at");
 
-  const config = its.config.replace(/^../, "ff");
-  await expect(check({ ...its, config }, relay)).rejects.toThrow(
+  const config = statement.config.replace(/^../, "ff");
+  await expect(check({ ...statement, config }, relay)).rejects.toThrow(
     "expected that member's signature",
   );
   const { chainId, contract } = cluster.deployment;
   const signedBy = (wallet: Wallet, member: string) => {
     const word = keyStatementText({ chainId, contract: contract.toLowerCase(), member, config });
-    return { ...its, member, config, signature: signText(wallet, memberWord("privacy", word)) };
+    return {
+      ...statement,
+      member,
+      config,
+      signature: signText(wallet, memberWord("privacy", word)),
+    };
   };
   const stranger = createWallet(randomBytes(32));
   const foreign = signedBy(stranger, stranger.address);
@@ -178,7 +185,7 @@ test("a relay that substitutes its own key for a member's is detected", async ()
     endpoint: guestSocket(socketDir, cluster.nodes[1]?.name ?? ""),
     log: pino({ level: "silent" }),
   });
-  const forged = signedBy(stolen.wallet, its.member);
+  const forged = signedBy(stolen.wallet, statement.member);
   await expect(check(forged, relay)).rejects.toThrow("its quote is over another text");
 });
 
@@ -206,16 +213,16 @@ test("the example of the documentation runs as it is written", async () => {
 
 test("two of three members relay for each other if the client verifies their keys", async () => {
   const { url = "" } = cluster.nodes[2] ?? {};
-  const seen: Seen[] = [];
-  const checking = clientSeenBy(seen, { oblivious: { check: checkOfKeys() } });
+  const seen: ObservedRequest[] = [];
+  const checking = createObservedClient(seen, { oblivious: { check: createKeyCheck() } });
   await checking.service<typeof counter>().call("GET /counter");
   await cluster.kill(2, "SIGKILL");
   for (let nth = 0; nth < 5; nth += 1) {
     await checking.service<typeof counter>().call("POST /increment");
-    const { relay, gateway } = await rolesIn(seen);
+    const { relay, gateway } = await findRoles(seen);
     expect(new Set([relay, gateway, url]).size).toBe(3);
   }
-  const believing = clientSeenBy([]).service<typeof counter>();
+  const believing = createObservedClient([]).service<typeof counter>();
   const call = believing.call("GET /counter", { timeoutMs: 5_000 });
   await expect(call).rejects.toThrow("expected three members that answer, or a `check`");
 });

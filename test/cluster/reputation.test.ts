@@ -21,7 +21,7 @@ import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";
 
 const patience = { timeout: 120_000, interval: 500 };
-const keyOf = (byte: string) => `0x${byte.repeat(32)}`;
+const makeKey = (byte: string) => `0x${byte.repeat(32)}`;
 const counted = AbiEvent.fromAbi(reputationBookAbi, "JobCounted");
 /** Additional environment of each node. */
 let settings: Readonly<Record<string, string>> = {};
@@ -37,12 +37,12 @@ let [ann, bob, creator] = [] as unknown as [Market, Market, Market];
 
 beforeAll(async () => {
   const members = cluster.nodes.map(({ url }) => url);
-  const open = (byte: string) => openMarket({ members, signer: keyOf(byte), contract: null });
+  const open = (byte: string) => openMarket({ members, signer: makeKey(byte), contract: null });
   [ann, bob, creator] = [await open("a1"), await open("b0"), await open("c1")];
 });
 
 type Worker = { readonly active: boolean; readonly capabilities: object };
-const shown = ({ address }: Market) =>
+const fetchWorker = ({ address }: Market) =>
   creator.ask<Worker>("GET /api/v1/workers/:address", { params: { address } });
 
 test("a worker registered on the chain is listed, and becomes active once it contacts the cluster", async () => {
@@ -54,25 +54,28 @@ test("a worker registered on the chain is listed, and becomes active once it con
   const register = AbiFunction.fromAbi(jobBookAbi, "registerWorker");
   const its = { cpu: 4, memoryMb: 8_192, gpuModel: "", vramMb: 0, docker: false, wasm: true };
   for (const byte of ["a1", "b0"]) {
-    const account = createAccount(keyOf(byte), rpc);
+    const account = createAccount(makeKey(byte), rpc);
     await fundOnDevelopmentChain(account, rpc);
     const data = AbiFunction.encodeData(register, [its, ""]);
     await account.send("register", { to: jobBook, data });
   }
   for (const worker of [ann, bob]) {
     await expect
-      .poll(() => shown(worker).catch(() => null), patience)
+      .poll(() => fetchWorker(worker).catch(() => null), patience)
       .toMatchObject({ active: false, capabilities: { ...its, gpuModel: null } });
   }
   await ann.signedCall("POST /api/v1/workers/heartbeat");
-  expect([await shown(ann), await shown(bob)]).toMatchObject([{ active: true }, { active: false }]);
+  expect([await fetchWorker(ann), await fetchWorker(bob)]).toMatchObject([
+    { active: true },
+    { active: false },
+  ]);
 });
 
 async function createJob(provider: Market | null): Promise<string> {
-  const its = { kind: "wasm", module: `bafkrei${"a".repeat(52)}` };
+  const jobSpec = { kind: "wasm", module: `bafkrei${"a".repeat(52)}` };
   const requirements = { cpu: 1, memoryMb: 64 };
   const deadline = Math.floor(Date.now() / 1_000) + 86_400;
-  const body = { ...its, requirements, deadline, provider: provider?.address ?? null };
+  const body = { ...jobSpec, requirements, deadline, provider: provider?.address ?? null };
   return (await creator.signedCall<{ readonly id: string }>("POST /api/v1/jobs", body)).id;
 }
 
@@ -88,7 +91,7 @@ async function attempt(by: Market, id: string, quality: number | null): Promise<
 }
 
 /** For each worker and job: whether the job was confirmed, and the score after it. */
-async function inCluster(): Promise<readonly string[]> {
+async function readClusterScores(): Promise<readonly string[]> {
   type Change = {
     readonly job: string | null;
     readonly reason: string;
@@ -108,7 +111,7 @@ async function inCluster(): Promise<readonly string[]> {
 
 type Log = { readonly topics: [Hex.Hex, ...Hex.Hex[]]; readonly data: Hex.Hex };
 
-async function inBook({ book }: ReputationBook): Promise<readonly string[]> {
+async function readBookScores({ book }: ReputationBook): Promise<readonly string[]> {
   const topics = [AbiEvent.getSelector(counted)];
   const logs = await second.rpc<readonly Log[]>("eth_getLogs", [
     { address: book, fromBlock: "0x0", topics },
@@ -132,30 +135,32 @@ async function revive(): Promise<void> {
 /** True if no transaction is in progress. */
 async function isNoted(): Promise<boolean> {
   await revive();
-  const place = "dstack-cluster/reputation/written/";
-  const [key, range_end] = [place, `${place}~`].map((text) => Buffer.from(text).toString("base64"));
+  const prefix = "dstack-cluster/reputation/written/";
+  const [key, range_end] = [prefix, `${prefix}~`].map((text) =>
+    Buffer.from(text).toString("base64"),
+  );
   const request = { method: "POST", body: JSON.stringify({ key, range_end }) };
   for (const { url } of cluster.nodes) {
-    const answer = await fetch(`${url}/v3/kv/range`, request).catch(() => null);
-    if (!answer?.ok) continue;
-    const { kvs = [] } = (await answer.json()) as { kvs?: readonly { readonly value: string }[] };
+    const response = await fetch(`${url}/v3/kv/range`, request).catch(() => null);
+    if (!response?.ok) continue;
+    const { kvs = [] } = (await response.json()) as { kvs?: readonly { readonly value: string }[] };
     const rows = kvs.map(({ value }) => JSON.parse(Buffer.from(value, "base64").toString("utf8")));
     return rows.length === 2 && rows.every(({ isBusy }) => !isBusy);
   }
   return false;
 }
 
-async function untilWritten(created: ReputationBook): Promise<void> {
-  const expected = await inCluster();
+async function waitUntilWritten(created: ReputationBook): Promise<void> {
+  const expected = await readClusterScores();
   const written = async () => {
     await revive();
-    return await inBook(created);
+    return await readBookScores(created);
   };
   await expect.poll(written, patience).toEqual(expected);
   // A new leader handles them all again, so wait until each is noted.
   await expect.poll(isNoted, patience).toBe(true);
   await cluster.waitUntilServing(60_000);
-  expect(await inBook(created)).toEqual(expected);
+  expect(await readBookScores(created)).toEqual(expected);
 }
 
 test("each job is counted by exactly one transaction, even if leaders die before recording it", async () => {
@@ -164,7 +169,7 @@ test("each job is counted by exactly one transaction, even if leaders die before
   await attempt(bob, shared, 95);
   await attempt(ann, await createJob(ann), 80);
   const rpc = createRpcEndpoint(second.url, 0, patienceMs);
-  const account = createAccount(keyOf("c1"), rpc);
+  const account = createAccount(makeKey("c1"), rpc);
   await fundOnDevelopmentChain(account, rpc);
   const created = await createReputationBook({ market: creator, account, rpc });
   const { book, writer } = created;
@@ -184,11 +189,11 @@ test("each job is counted by exactly one transaction, even if leaders die before
   // Other calls do not wait for it.
   await attempt(ann, await createJob(ann), 60);
   await second.rpc("anvil_setBalance", [writer, "0xde0b6b3a7640000"]);
-  await untilWritten(created);
+  await waitUntilWritten(created);
 
   await attempt(bob, await createJob(bob), 75);
-  await untilWritten(created);
-  expect(await inBook(created)).toHaveLength(5);
+  await waitUntilWritten(created);
+  expect(await readBookScores(created)).toHaveLength(5);
   const beside = await readdir(join(cluster.nodes[0]?.dataDir ?? "", ".."));
   const deaths = beside.filter((name) => name.startsWith("written-"));
   expect(deaths).toHaveLength(5);

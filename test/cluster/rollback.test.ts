@@ -65,8 +65,8 @@ async function replaceDisk(position: number, age: "old" | "new"): Promise<void> 
 
 /** The members' messages about a rollback. One member leads, and reports it. */
 async function refusals(): Promise<readonly string[]> {
-  const said = await Promise.allSettled(positions.map(status));
-  return said
+  const results = await Promise.allSettled(positions.map(status));
+  return results
     .flatMap((one) => (one.status === "fulfilled" ? [one.value.waitingFor ?? ""] : []))
     .filter((text) => text.includes("rollback"));
 }

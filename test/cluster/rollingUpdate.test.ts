@@ -76,15 +76,15 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   const increments = startLoad(urls, 3);
   const flagWrites = startFlagWrites(urls);
   const largePuts = startLargePuts(urls);
-  const diskOf = (position: number) => cluster.nodes[position]?.dataDir ?? "";
+  const getDataDir = (position: number) => cluster.nodes[position]?.dataDir ?? "";
   /** A member whose disk is not intact gets a snapshot from the leader. */
   async function replace(position: number, build: Build, disk: Disk = "intact"): Promise<void> {
-    const snapshot = join(diskOf(position), "snapshot");
+    const snapshot = join(getDataDir(position), "snapshot");
     await expect.poll(() => existsSync(snapshot)).toBe(true);
     builds[position] = build;
     await cluster.kill(position, "SIGTERM");
     if (disk === "damaged") flipBit(snapshot, 100);
-    if (disk === "empty") await emptyFolder(diskOf(position));
+    if (disk === "empty") await emptyFolder(getDataDir(position));
     await cluster.restart(position);
     await cluster.waitUntilServing(120_000);
     await expectProgress();
@@ -96,7 +96,7 @@ test("nodes of the last release are replaced one by one under load, and nothing 
     await expect.poll(increments.acknowledged).toBeGreaterThan(incrementsBefore + 100);
     await expect.poll(flagWrites.acknowledged).toBeGreaterThan(flagsBefore + 10);
     await expect.poll(largePuts.acknowledged).toBeGreaterThan(putsBefore + 5);
-    expect((await statusesOf(cluster)).map(({ node }) => node.version)).toEqual(
+    expect((await fetchStatuses(cluster)).map(({ node }) => node.version)).toEqual(
       builds.map((build) => (build === "current" ? manifest.version : releases[build])),
     );
   }
@@ -107,12 +107,12 @@ test("nodes of the last release are replaced one by one under load, and nothing 
     expect(log.firstIndex).toBeGreaterThan(1);
   }
   await expectProgress();
-  const leader = await leaderOf(cluster);
+  const leader = await findLeader(cluster);
   const [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
   // Old members would close the channel of a new one that told them of its disk's mark.
   await replace(second, "current", "damaged");
   // A member goes back, although it has values in files.
-  await expect.poll(() => listDataFiles(diskOf(second))).not.toEqual([]);
+  await expect.poll(() => listDataFiles(getDataDir(second))).not.toEqual([]);
   await replace(second, lastRelease);
   // An old leader sends its snapshot to a new member, then a new leader to an old member.
   await leadWithSnapshot(second);
@@ -120,7 +120,7 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   await leadWithSnapshot(leader);
   await replace(third, lastRelease, "empty");
   await replace(second, "current");
-  const findVersions = () => builds.map((_, position) => readManifestVersion(diskOf(position)));
+  const findVersions = () => builds.map((_, position) => readManifestVersion(getDataDir(position)));
   expect(findVersions()).toEqual([null, null, null]);
   await replace(third, "current");
   await expect.poll(findVersions).toEqual([3, 3, 3]);
@@ -141,13 +141,13 @@ test("nodes of the last release are replaced one by one under load, and nothing 
 
   // There is no way back now. The last release ends, and leaves the converted data as they are.
   await cluster.kill(third, "SIGTERM");
-  const converted = hashFiles(diskOf(third));
+  const converted = hashFiles(getDataDir(third));
   builds[third] = lastRelease;
   await cluster.restart(third);
   await expect(cluster.waitUntilServing(120_000, [third])).rejects.toThrow(
     "cannot be read: is it a later version's?",
   );
-  expect(hashFiles(diskOf(third))).toEqual(converted);
+  expect(hashFiles(getDataDir(third))).toEqual(converted);
 
   // Today's launcher resumes the folder that the released one made.
   await cluster.stop();
@@ -263,13 +263,13 @@ function startFlagWrites(members: readonly string[]) {
   };
 }
 
-function statusesOf({ nodes }: Cluster): Promise<readonly NodeStatus[]> {
+function fetchStatuses({ nodes }: Cluster): Promise<readonly NodeStatus[]> {
   return Promise.all(nodes.map(({ url }) => getJson<NodeStatus>(`${url}/status`)));
 }
 
-function leaderOf(cluster: Cluster): Promise<number> {
+function findLeader(cluster: Cluster): Promise<number> {
   return vi.waitFor(async () => {
-    const position = (await statusesOf(cluster)).findIndex(({ role }) => role === "leader");
+    const position = (await fetchStatuses(cluster)).findIndex(({ role }) => role === "leader");
     expect(position).not.toBe(-1);
     return position;
   }, 60_000);
@@ -284,11 +284,11 @@ async function moveLeader(cluster: Cluster, position: number): Promise<void> {
     }).then((response) => response.json());
   await vi.waitFor(
     async () => {
-      const leader = await leaderOf(cluster);
+      const leader = await findLeader(cluster);
       if (leader === position) return;
       const { header } = (await post(position, "status", {})) as { header: { member_id: string } };
-      const answer = await post(leader, "transfer-leadership", { targetID: header.member_id });
-      expect(await leaderOf(cluster), JSON.stringify(answer)).toBe(position);
+      const result = await post(leader, "transfer-leadership", { targetID: header.member_id });
+      expect(await findLeader(cluster), JSON.stringify(result)).toBe(position);
     },
     { timeout: 120_000, interval: 500 },
   );

@@ -9,10 +9,14 @@ import { localRpcUrl } from "../../scripts/target/addresses.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, type Status, startLoad } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
-import { type ClusterSaid, forging, freezing } from "../support/forgedCluster.ts";
+import {
+  type ClusterCallResult,
+  forgeClusterResult,
+  freezeHead,
+} from "../support/forgedCluster.ts";
 import { startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
 
-type Seen = Status & { readonly chain: { readonly disagreeing: readonly string[] } };
+type NodeStatus = Status & { readonly chain: { readonly disagreeing: readonly string[] } };
 type LogPage = { readonly entries: readonly { readonly index: number; readonly hash: string }[] };
 
 const basePort = await findBasePort(3);
@@ -28,9 +32,9 @@ let environment: Readonly<Record<string, string>> = {
 };
 
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";
-const statusOf = (position: number) => getJson<Seen>(`${url(position)}/status`);
-const nameOf = (proxy: number) => `rpc ${proxy + 1} (${new URL(urlOf(proxy)).host})`;
-const urlOf = (proxy: number): string => proxies[proxy]?.url ?? "";
+const fetchStatus = (position: number) => getJson<NodeStatus>(`${url(position)}/status`);
+const getProxyName = (proxy: number) => `rpc ${proxy + 1} (${new URL(getProxyUrl(proxy)).host})`;
+const getProxyUrl = (proxy: number): string => proxies[proxy]?.url ?? "";
 
 afterAll(() => Promise.all(proxies.map((proxy) => proxy.stop())));
 const cluster = useCluster({
@@ -40,10 +44,10 @@ const cluster = useCluster({
 });
 beforeEach(async () => {
   // These tests need node3 to be a follower.
-  while ((await statusOf(own)).role === "leader") await restart(own);
+  while ((await fetchStatus(own)).role === "leader") await restart(own);
 });
 afterEach(async () => {
-  for (const proxy of proxies) proxy.tamper((_, answer) => answer());
+  for (const proxy of proxies) proxy.tamper((_, forward) => forward());
   await mine();
   await cluster.waitUntilServing(60_000);
 });
@@ -51,67 +55,73 @@ afterEach(async () => {
 const stranger = `0x${"5a".repeat(32)}` as const;
 
 /** The same members with other boots. */
-const rebooted = ({ members }: ClusterSaid) =>
+const rebooted = ({ members }: ClusterCallResult) =>
   members.map((member) => ({ ...member, bootKey: stranger }));
-const others = ({ members, leader }: ClusterSaid) => members.filter(({ slot }) => slot !== leader);
+const others = ({ members, leader }: ClusterCallResult) =>
+  members.filter(({ slot }) => slot !== leader);
 
 const lies: readonly {
   readonly about: string;
-  readonly lie: (said: ClusterSaid) => ClusterSaid;
+  readonly lie: (state: ClusterCallResult) => ClusterCallResult;
 }[] = [
   {
     about: "another leader in a later mandate",
-    lie: (said) => ({
-      ...said,
-      mandate: said.mandate + 1n,
-      leader: others(said)[0]?.slot ?? said.leader,
+    lie: (state) => ({
+      ...state,
+      mandate: state.mandate + 1n,
+      leader: others(state)[0]?.slot ?? state.leader,
     }),
   },
-  { about: "a roster without its leader's rival", lie: (said) => withoutOne(said) },
-  { about: "another boot of each member", lie: (said) => ({ ...said, members: rebooted(said) }) },
-  { about: "a far later mandate", lie: (said) => ({ ...said, mandate: said.mandate + 1_000n }) },
+  { about: "a roster without its leader's rival", lie: (state) => withoutOne(state) },
+  {
+    about: "another boot of each member",
+    lie: (state) => ({ ...state, members: rebooted(state) }),
+  },
+  { about: "a far later mandate", lie: (state) => ({ ...state, mandate: state.mandate + 1_000n }) },
   {
     about: "a cold start",
-    lie: (said) => ({
-      ...said,
-      mandate: said.mandate + 1n,
-      coldMandate: said.mandate + 1n,
-      members: rebooted(said),
+    lie: (state) => ({
+      ...state,
+      mandate: state.mandate + 1n,
+      coldMandate: state.mandate + 1n,
+      members: rebooted(state),
     }),
   },
 ];
 
-function withoutOne(said: ClusterSaid): ClusterSaid {
-  const gone = others(said).at(-1);
-  return { ...said, members: said.members.filter((member) => member !== gone) };
+function withoutOne(state: ClusterCallResult): ClusterCallResult {
+  const gone = others(state).at(-1);
+  return { ...state, members: state.members.filter((member) => member !== gone) };
 }
 
 test.each(lies)("an endpoint that reports $about is outvoted and identified", async ({ lie }) => {
-  const before = await statusOf(0);
-  await tamper([0], forging(lie));
+  const before = await fetchStatus(0);
+  await tamper([0], forgeClusterResult(lie));
 
-  await expect.poll(disagreeing, patience).toEqual([nameOf(0)]);
+  await expect.poll(disagreeing, patience).toEqual([getProxyName(0)]);
   const written = await Promise.all([increment(url(own)), increment(url(0))]);
   for (const { term } of written) expect(term).toBe(before.term);
-  expect(await statusOf(own)).toMatchObject({ term: before.term, leader: before.leader });
+  expect(await fetchStatus(own)).toMatchObject({ term: before.term, leader: before.leader });
 
   expect(await disagreementsCounted(0)).toBeGreaterThanOrEqual(1);
   expect(await readFile(cluster.nodes[own]?.logFile ?? "", "utf8")).toContain(
-    `"endpoint":"${nameOf(0)}","says":`,
+    `"endpoint":"${getProxyName(0)}","says":`,
   );
-  await tamper([0], (_, answer) => answer());
+  await tamper([0], (_, forward) => forward());
   await expect.poll(disagreeing, patience).toEqual([]);
 });
 
 test("a lagging endpoint does not keep the node from following the next leader", async () => {
-  const before = await statusOf(0);
-  await tamper([1], await freezing(cluster.rpcUrl));
+  const before = await fetchStatus(0);
+  await tamper([1], await freezeHead(cluster.rpcUrl));
   expect(await disagreeing()).toEqual([]);
   const leading = cluster.nodes.findIndex((node) => node.url === before.leader?.endpoint);
   await restart(leading);
 
-  await expect.poll(async () => (await statusOf(own)).term, patience).toBeGreaterThan(before.term);
-  await expect.poll(disagreeing, patience).toEqual([nameOf(1)]);
+  await expect
+    .poll(async () => (await fetchStatus(own)).term, patience)
+    .toBeGreaterThan(before.term);
+  await expect.poll(disagreeing, patience).toEqual([getProxyName(1)]);
   const { term } = await increment(url(own));
   expect(term).toBeGreaterThan(before.term);
 });
@@ -119,59 +129,63 @@ test("a lagging endpoint does not keep the node from following the next leader",
 test("a node with two lying endpoints of three misleads no other member, and no acknowledged write is lost", async () => {
   const start = await increment(url(0));
   const load = startLoad([url(0), url(1)], 4);
-  const { slot } = (await statusOf(own)).node;
-  const crowned = (said: ClusterSaid): ClusterSaid => ({
-    ...said,
-    mandate: said.mandate + 1n,
+  const { slot } = (await fetchStatus(own)).node;
+  const withSelfAsLeader = (state: ClusterCallResult): ClusterCallResult => ({
+    ...state,
+    mandate: state.mandate + 1n,
     leader: slot ?? 0,
   });
-  await tamper([0, 1], forging(crowned));
-  await expect.poll(async () => (await statusOf(own)).term, patience).toBeGreaterThan(start.term);
-  await expect.poll(disagreeing, patience).toEqual([nameOf(2)]);
+  await tamper([0, 1], forgeClusterResult(withSelfAsLeader));
+  await expect
+    .poll(async () => (await fetchStatus(own)).term, patience)
+    .toBeGreaterThan(start.term);
+  await expect.poll(disagreeing, patience).toEqual([getProxyName(2)]);
 
   const atLie = load.acknowledged();
   await expect.poll(load.acknowledged, patience).toBeGreaterThan(atLie + 20);
-  expect((await statusOf(own)).role).not.toBe("leader");
+  expect((await fetchStatus(own)).role).not.toBe("leader");
   for (const position of [0, 1]) {
-    expect((await statusOf(position)).leader?.slot).not.toBe(slot);
+    expect((await fetchStatus(position)).leader?.slot).not.toBe(slot);
   }
-  await tamper([0, 1], (_, answer) => answer());
+  await tamper([0, 1], (_, forward) => forward());
   await cluster.waitUntilServing(60_000);
   const { acknowledged } = await load.stop();
   await expect.poll(valueAt, patience).toBe(start.value + acknowledged.length);
 });
 
 test("a node whose only endpoint lies is the only one misled, and commits nothing", async () => {
-  environment = { RPC_URLS: urlOf(0), RPC_QUORUM: "1" };
+  environment = { RPC_URLS: getProxyUrl(0), RPC_QUORUM: "1" };
   await restart(own);
   const start = await increment(url(own));
   const load = startLoad([url(0), url(1)], 4);
-  const { slot } = (await statusOf(own)).node;
-  const alone = (said: ClusterSaid): ClusterSaid => ({
-    ...said,
-    mandate: said.mandate + 1n,
+  const { slot } = (await fetchStatus(own)).node;
+  const alone = (state: ClusterCallResult): ClusterCallResult => ({
+    ...state,
+    mandate: state.mandate + 1n,
     leader: slot ?? 0,
-    members: said.members.filter((member) => member.slot === slot),
+    members: state.members.filter((member) => member.slot === slot),
   });
-  await tamper([0], forging(alone));
-  await expect.poll(async () => (await statusOf(own)).term, patience).toBeGreaterThan(start.term);
+  await tamper([0], forgeClusterResult(alone));
+  await expect
+    .poll(async () => (await fetchStatus(own)).term, patience)
+    .toBeGreaterThan(start.term);
 
   await expect(increment(url(own))).rejects.toThrow(/503.*no active leader|503.*leader/s);
   const atLie = load.acknowledged();
   await expect.poll(load.acknowledged, patience).toBeGreaterThan(atLie + 20);
-  const fooled = await statusOf(own);
+  const fooled = await fetchStatus(own);
   expect(fooled.role).not.toBe("leader");
   // What it considers committed is what the others committed.
   expect(await hashAt(own, fooled.commitIndex)).toBe(await hashAt(0, fooled.commitIndex));
 
-  await tamper([0], (_, answer) => answer());
+  await tamper([0], (_, forward) => forward());
   await cluster.waitUntilServing(60_000);
   const { acknowledged } = await load.stop();
   await expect.poll(valueAt, patience).toBe(start.value + acknowledged.length);
 });
 
 async function disagreeing(): Promise<readonly string[]> {
-  return (await statusOf(own)).chain.disagreeing;
+  return (await fetchStatus(own)).chain.disagreeing;
 }
 
 /** A linearizable read. It rejects while the leader changes because of this node. */
@@ -181,7 +195,7 @@ async function valueAt(): Promise<number> {
 
 async function disagreementsCounted(proxy: number): Promise<number> {
   const metrics = await (await fetch(`${url(own)}/metrics`)).text();
-  const labels = `endpoint="${nameOf(proxy)}"`;
+  const labels = `endpoint="${getProxyName(proxy)}"`;
   const line = metrics.split("\n").find((one) => one.includes(`disagreements_total{${labels}}`));
   return Number(line?.split(" ").at(-1) ?? 0);
 }
@@ -196,7 +210,7 @@ async function tamper(which: readonly number[], how: Tamper): Promise<void> {
   await mine();
 }
 
-/** Mines a block, because nodes read each block only once and see changed answers only with the next. */
+/** Mines a block, because nodes read each block only once and see changed responses only with the next. */
 async function mine(): Promise<void> {
   const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "evm_mine", params: [] });
   const headers = { "content-type": "application/json" };

@@ -116,8 +116,8 @@ test("a handler that never returns gives its caller a 500, and the nodes keep se
     ] as const) {
       const written = send("PUT", "/notes/beside", { text: path });
       // On a busy machine, the others may have taken the node for dead meanwhile. Then ask again.
-      const ask = async () => (await fetch(url + path, init)).json();
-      await expect.poll(ask, patience).toMatchObject({
+      const callRoute = async () => (await fetch(url + path, init)).json();
+      await expect.poll(callRoute, patience).toMatchObject({
         code: "command.failed",
         detail: expect.stringContaining("it was ended after"),
       });

@@ -6,7 +6,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
-import { call, received } from "../node/transport/streams/support.ts";
+import { connectClient, readAll } from "../node/transport/streams/support.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";
 
@@ -24,7 +24,7 @@ const programs = await Promise.all(
   }),
 );
 const port = programs[0]?.port ?? 0;
-const networkOf = (position: number) => `127.77.${position + 1}`;
+const getNetwork = (position: number) => `127.77.${position + 1}`;
 afterAll(() => {
   for (const { server } of programs) server.close();
   rmSync(folder, { recursive: true });
@@ -36,7 +36,7 @@ const cluster = useCluster({
     env: {
       ...command.env,
       SHARED_PORTS: `echo:${port}=${programs[number - 1]?.port}`,
-      SHARED_PORTS_NETWORK: networkOf(number - 1),
+      SHARED_PORTS_NETWORK: getNetwork(number - 1),
       SHARED_PORTS_FILE: join(folder, String(number - 1)),
     },
   }),
@@ -45,30 +45,32 @@ const cluster = useCluster({
 const soon = <Result>(check: () => Promise<Result>) => vi.waitFor(check, patienceMs);
 
 /** The slot that a node has told its own program. */
-async function slotOf(position: number): Promise<string | undefined> {
-  const told = await soon(() => readFile(join(folder, String(position)), "utf8"));
-  return /^MEMBER_SLOT=(\d+)$/m.exec(told)?.[1];
+async function readSlot(position: number): Promise<string | undefined> {
+  const content = await soon(() => readFile(join(folder, String(position)), "utf8"));
+  return /^MEMBER_SLOT=(\d+)$/m.exec(content)?.[1];
 }
 
 async function connectFrom(from: number, to: number) {
-  return call(port, `${networkOf(from)}.${await slotOf(to)}`);
+  return connectClient(port, `${getNetwork(from)}.${await readSlot(to)}`);
 }
 
 function expectRefused(from: number, slot: string | undefined): Promise<void> {
   return soon(async () => {
-    expect(await received(call(port, `${networkOf(from)}.${slot}`))).toBe("<ECONNREFUSED>");
+    expect(await readAll(connectClient(port, `${getNetwork(from)}.${slot}`))).toBe(
+      "<ECONNREFUSED>",
+    );
   });
 }
 
 function expectReached(from: number, to: number): Promise<void> {
   return soon(async () => {
-    expect(await received((await connectFrom(from, to)).end("hello"))).toBe(`${to}:hello`);
+    expect(await readAll((await connectFrom(from, to)).end("hello"))).toBe(`${to}:hello`);
   });
 }
 
 async function openStream(from: number, to: number): Promise<{ outcome: Promise<string> }> {
   const socket = await connectFrom(from, to);
-  const outcome = received(socket);
+  const outcome = readAll(socket);
   await once(socket, "data");
   return { outcome };
 }
@@ -88,7 +90,7 @@ onLinux("a member that restarts loses its streams, and its new boot gets new one
   const { outcome } = await openStream(0, 2);
   await cluster.kill(2, "SIGKILL");
   expect(await outcome).toBe("2:<ECONNRESET>");
-  await expectRefused(0, await slotOf(2));
+  await expectRefused(0, await readSlot(2));
   await cluster.restart(2);
   await cluster.waitUntilServing(60_000);
   await expectReached(0, 2);
@@ -97,7 +99,7 @@ onLinux("a member that restarts loses its streams, and its new boot gets new one
 });
 
 onLinux("a member that leaves loses its streams and its entrances", async () => {
-  const slot = await slotOf(2);
+  const slot = await readSlot(2);
   const { outcome } = await openStream(1, 2);
   await cluster.leave(2);
   expect(await outcome).toBe("2:<ECONNRESET>");

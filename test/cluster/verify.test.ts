@@ -10,7 +10,7 @@ import { startNodeProxy } from "../scripts/commands/verify/nodeProxy.ts";
 import { type Document, type Finding, type Member, run } from "../scripts/commands/verify/run.ts";
 import { increment } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
-import { succeed } from "../support/commandLine.ts";
+import { runCli } from "../support/commandLine.ts";
 import { startRpcProxy } from "../support/rpcProxy.ts";
 import { startSimulator } from "../support/simulator.ts";
 
@@ -53,9 +53,9 @@ async function verify(...args: readonly string[]): Promise<Document> {
 
 const memberAt = ({ members }: Document, endpoint: string): Member =>
   members.find((member) => member.endpoint === endpoint) ?? expect.unreachable();
-const failuresOf = ({ findings }: Member): readonly string[] =>
+const listFailures = ({ findings }: Member): readonly string[] =>
   findings.filter(({ result }) => result === "failed").map(({ check }) => check);
-const findingOf = ({ findings }: Member, name: string): Finding =>
+const getFinding = ({ findings }: Member, name: string): Finding =>
   findings.find(({ check }) => check === name) ?? expect.unreachable(`no check ${name}`);
 
 /** The failed checks of the third member. The others must pass. */
@@ -63,9 +63,9 @@ async function failuresAtProxy(): Promise<readonly string[]> {
   const document = await verify(url(0));
   expect(document.verified).toBe(false);
   for (const position of [0, 1]) {
-    expect(failuresOf(memberAt(document, url(position)))).toEqual([]);
+    expect(listFailures(memberAt(document, url(position)))).toEqual([]);
   }
-  return failuresOf(memberAt(document, proxy.url));
+  return listFailures(memberAt(document, proxy.url));
 }
 
 test("every member passes every check, under the root that the caller trusts", async () => {
@@ -88,7 +88,7 @@ test("every member passes every check, under the root that the caller trusts", a
 const contract = () => cluster.deployment.contract.toLowerCase();
 
 test("the command prints one line per member, and exits with 0", async () => {
-  const { stdout: output } = await succeed([
+  const { stdout: output } = await runCli([
     "verify",
     contract(),
     "--data-dir",
@@ -135,7 +135,7 @@ test("a node given by a URL that the contract does not list is also checked at t
 });
 
 test("a member that serves another's attestation fails", async () => {
-  proxy.lie(async (path, ask) => (path.startsWith("/attestation") ? ask(url(0)) : null));
+  proxy.lie(async (path, forward) => (path.startsWith("/attestation") ? forward(url(0)) : null));
   expect(await failuresAtProxy()).toEqual(
     expect.arrayContaining(["instance id", "wallet", "report data", "wallet signature"]),
   );
@@ -143,9 +143,9 @@ test("a member that serves another's attestation fails", async () => {
 
 test("a member that replays an old attestation fails only the nonce check", async () => {
   let first: object | null = null;
-  proxy.lie(async (path, ask) => {
+  proxy.lie(async (path, forward) => {
     if (!path.startsWith("/attestation")) return null;
-    first ??= await ask();
+    first ??= await forward();
     return first;
   });
   await verify(url(0));
@@ -153,8 +153,8 @@ test("a member that replays an old attestation fails only the nonce check", asyn
 });
 
 test("a member that forges its roster, its mandate or its leader fails", async () => {
-  proxy.lie(async (path, ask) => {
-    const answer = await ask();
+  proxy.lie(async (path, forward) => {
+    const answer = await forward();
     if (path === "/members") {
       return (answer as { wallet: string }[]).map((row) => ({ ...row, wallet: contract() }));
     }
@@ -164,23 +164,23 @@ test("a member that forges its roster, its mandate or its leader fails", async (
 });
 
 test("a member that shows no checkpoints, or others' as its own, fails", async () => {
-  proxy.lie(async (path, ask) =>
-    path.startsWith("/attestation") ? { ...(await ask()), checkpoints: [] } : null,
+  proxy.lie(async (path, forward) =>
+    path.startsWith("/attestation") ? { ...(await forward()), checkpoints: [] } : null,
   );
   expect(await failuresAtProxy()).toEqual(["log root"]);
 
-  proxy.lie(async (path, ask) => {
+  proxy.lie(async (path, forward) => {
     if (!path.startsWith("/attestation")) return null;
-    const { checkpoints } = (await ask(url(0))) as { checkpoints: unknown };
-    return { ...(await ask()), checkpoints };
+    const { checkpoints } = (await forward(url(0))) as { checkpoints: unknown };
+    return { ...(await forward()), checkpoints };
   });
   expect(new Set(await failuresAtProxy())).toEqual(new Set(["log root", "checkpoint signature"]));
 });
 
 test("tampered collateral from a member is ignored in favour of the others'", async () => {
-  proxy.lie(async (path, ask) => {
+  proxy.lie(async (path, forward) => {
     if (!path.startsWith("/attestation")) return null;
-    const answer = (await ask()) as { collateral: { tcbInfo: string } };
+    const answer = (await forward()) as { collateral: { tcbInfo: string } };
     const tcbInfo = answer.collateral.tcbInfo.replace("UpToDate", "OutOfDate");
     return { ...answer, collateral: { ...answer.collateral, tcbInfo } };
   });
@@ -211,14 +211,14 @@ test("an error while checking one member fails only that member", async () => {
   endpoint.tamper(async ({ params }, answer) =>
     params[0] === `0x${BigInt(far).toString(16)}` ? refusal : answer(),
   );
-  proxy.lie(async (path, ask) =>
-    path.startsWith("/attestation") ? { ...(await ask()), blockNumber: far } : null,
+  proxy.lie(async (path, forward) =>
+    path.startsWith("/attestation") ? { ...(await forward()), blockNumber: far } : null,
   );
   try {
     const rpc = ["--rpc", endpoint.url, "--contract", contract(), "--timeout", "5"];
     const document = await verify(url(0), ...rpc, "--quorum");
     expect(document.verified).toBe(true);
-    expect(failuresOf(memberAt(document, proxy.url))).toEqual(["examination"]);
+    expect(listFailures(memberAt(document, proxy.url))).toEqual(["examination"]);
   } finally {
     await endpoint.stop();
   }
@@ -226,10 +226,10 @@ test("an error while checking one member fails only that member", async () => {
 
 test("the caller's compose hashes are checked in addition to the contract's", async () => {
   const document = await verify(url(0), "--compose-hash", "12".repeat(32));
-  expect(document.members.map(failuresOf)).toEqual(
+  expect(document.members.map(listFailures)).toEqual(
     document.members.map(() => ["compose hash, by caller"]),
   );
-  const { actual } = findingOf(memberAt(document, url(0)), "compose hash");
+  const { actual } = getFinding(memberAt(document, url(0)), "compose hash");
   expect((await verify(url(0), "--compose-hash", `0x${actual}`)).verified).toBe(true);
 });
 
@@ -254,7 +254,7 @@ test("a restarted member is verified by the log entry that names its new boot", 
   await cluster.waitUntilServing(90_000);
   const proven = async () => {
     const document = await verify(url(0));
-    return findingOf(memberAt(document, url(1)), "boot key").actual;
+    return getFinding(memberAt(document, url(1)), "boot key").actual;
   };
   await expect
     .poll(proven, { timeout: 60_000 })
@@ -282,13 +282,13 @@ test("a member that was started with another compose file fails at its measureme
     const failure = expect.objectContaining({ check: "compose hash" });
     await expect.poll(failures, { timeout: 60_000 }).toContainEqual(failure);
     const member = memberAt(await verify(url(0)), proxy.url);
-    expect(findingOf(member, "compose hash")).toMatchObject({
+    expect(getFinding(member, "compose hash")).toMatchObject({
       expected: "one that the contract allows",
       actual: simulator.composeHash,
     });
     // The hardware and the wallet are genuine, but the image is not.
-    expect(failuresOf(member)).not.toContain("chain of trust");
-    expect(failuresOf(member)).not.toContain("derived key");
+    expect(listFailures(member)).not.toContain("chain of trust");
+    expect(listFailures(member)).not.toContain("derived key");
   } finally {
     await simulator.stop();
     await rm(file, { force: true });

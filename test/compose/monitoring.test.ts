@@ -19,12 +19,12 @@ const read = (name: string) => readFileSync(join(folder, name), "utf8");
 const rulesSchema = z.object({
   groups: z.array(z.object({ rules: z.array(z.object({ alert: z.string(), expr: z.string() })) })),
 });
-const boardSchema = z.object({
+const dashboardSchema = z.object({
   panels: z.array(z.object({ targets: z.array(z.object({ expr: z.string() })).default([]) })),
 });
 
 const alerts = rulesSchema.parse(parse(read("rules.yaml"))).groups.flatMap(({ rules }) => rules);
-const queries = boardSchema
+const queries = dashboardSchema
   .parse(JSON.parse(read("board.json")))
   .panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
 
@@ -33,28 +33,28 @@ test("every alert and panel queries only metrics that a node exports", () => {
     ...[...Object.keys(counters), ...Object.keys(gauges)].map(exposedName),
     ...Object.keys(histograms).map((name) => `${exposedName(name)}_bucket`),
   ]);
-  const asked = [...alerts.map(({ expr }) => expr), ...queries].map((expr) =>
+  const queriedMetrics = [...alerts.map(({ expr }) => expr), ...queries].map((expr) =>
     // Remove label values, which look like metrics. `up` and `ALERTS` are Prometheus's own.
     [...expr.replaceAll(/"[^"]*"/g, "").matchAll(/\b(?:etcd|dstack|process|grpc_server)_\w+/g)],
   );
-  expect(asked.length).toBeGreaterThan(40);
-  expect(asked.flat().filter(([name]) => !printed.has(name))).toEqual([]);
+  expect(queriedMetrics.length).toBeGreaterThan(40);
+  expect(queriedMetrics.flat().filter(([name]) => !printed.has(name))).toEqual([]);
 });
 
 const hasPromtool = spawnSync("promtool", ["--version"]).status === 0;
 // promtool is part of Prometheus, which is not installed on every machine.
 const withPromtool = test.skipIf(!hasPromtool);
 
-function promtool(...given: readonly string[]): void {
-  const { status, stdout, stderr } = spawnSync("promtool", given, { encoding: "utf8" });
+function promtool(...args: readonly string[]): void {
+  const { status, stdout, stderr } = spawnSync("promtool", args, { encoding: "utf8" });
   expect(status, stdout + stderr).toBe(0);
 }
 
 withPromtool("Prometheus takes the configuration, the rules and what the board asks for", () => {
   promtool("check", "config", join(folder, "prometheus.yaml"));
   const file = join(temporaryFolder(), "board.yaml");
-  const rules = queries.map((expr, place) => ({
-    record: `query_${place}`,
+  const rules = queries.map((expr, index) => ({
+    record: `query_${index}`,
     expr: expr.replaceAll("$__rate_interval", "1m"),
   }));
   writeFileSync(file, stringify({ groups: [{ name: "board", rules }] }));

@@ -56,7 +56,7 @@ test("a paused node does not respond, and continues when it is resumed", async (
 test("a killed node stays down despite Compose's restart policy", async () => {
   await subject.cluster.nodes.kill(3);
   await expect.poll(serving, slow).toEqual([true, true, false]);
-  expect(await statusOf("node3")).toBe("exited");
+  expect(await getContainerStatus("node3")).toBe("exited");
   await subject.cluster.nodes.start(3);
   await allServe();
 });
@@ -102,9 +102,9 @@ test("a node's wall clock shifts by the given offset", async () => {
 test("a filled disk has no free space until it is freed", async (context) => {
   context.skip(subject.unsupported.has("mount"), subject.unsupported.get("mount"));
   const free = await subject.fillDisk(3);
-  expect(await roomOf("node3")).toBe(0);
+  expect(await getFreeBytes("node3")).toBe(0);
   await free();
-  expect(await roomOf("node3")).toBeGreaterThan(0);
+  expect(await getFreeBytes("node3")).toBeGreaterThan(0);
   await allServe();
 });
 
@@ -129,7 +129,7 @@ test("the chain's container stops, and resumes from its state", async () => {
   const { chain } = subject.cluster;
   const mandates = await chain.mandates();
   await chain.stop();
-  expect(await statusOf("chain")).toBe("exited");
+  expect(await getContainerStatus("chain")).toBe("exited");
   await chain.start();
   expect((await chain.mandates()).slice(0, mandates.length)).toEqual(mandates);
 });
@@ -139,16 +139,16 @@ function projectName(): string {
   return (JSON.parse(file) as { readonly name: string }).name;
 }
 
-const containerOf = (service: string) =>
+const findContainer = (service: string) =>
   openProject({ name: projectName() }).findContainer(service);
 
-async function statusOf(service: string): Promise<string> {
-  return (await inspectContainer(await containerOf(service))).status;
+async function getContainerStatus(service: string): Promise<string> {
+  return (await inspectContainer(await findContainer(service))).status;
 }
 
 /** The start of a node's last boot, by its own clock. */
 async function lastStartMs(service: string): Promise<number> {
-  const log = await docker(["logs", await containerOf(service)]);
+  const log = await docker(["logs", await findContainer(service)]);
   const starts = log.split("\n").filter((line) => line.includes('"msg":"starting"'));
   const { time } = JSON.parse(starts.at(-1) ?? "{}") as { readonly time: string };
   return Date.parse(time);
@@ -156,13 +156,13 @@ async function lastStartMs(service: string): Promise<number> {
 
 /** How long the node at that position has not read the chain. */
 async function chainAgeMs(position: number): Promise<number> {
-  const answer = await fetch(`${subject.nodes[position]?.url}/status`);
-  const { chain } = (await answer.json()) as { readonly chain: { readonly ageMs: number } };
+  const response = await fetch(`${subject.nodes[position]?.url}/status`);
+  const { chain } = (await response.json()) as { readonly chain: { readonly ageMs: number } };
   return chain.ageMs;
 }
 
 /** Free disk space in bytes, as the program in the container sees it. */
-async function roomOf(service: string): Promise<number> {
+async function getFreeBytes(service: string): Promise<number> {
   const program = "const { bavail, bsize } = fs.statfsSync('/data'); bavail * bsize";
-  return Number(await docker(["exec", await containerOf(service), "node", "--print", program]));
+  return Number(await docker(["exec", await findContainer(service), "node", "--print", program]));
 }

@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { leaderSeenBy } from "../support/clients.ts";
-import { type Ended, program, succeed } from "../support/commandLine.ts";
+import { type CommandResult, program, runCli } from "../support/commandLine.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { docker, openProject, type Project } from "./project.ts";
 
@@ -111,19 +111,19 @@ test("every node of a Compose cluster accepts increments", async () => {
 test("the members verify from the host, against the simulator's root", async () => {
   const nowhere = ["--data-dir", join(tmpdir(), "no-cluster-here")];
   const args = ["verify", "--root", "dev", "--json", ...nowhere];
-  const verify = (name: string) => succeed(args, { COMPOSE_PROJECT_NAME: name });
+  const verify = (name: string) => runCli(args, { COMPOSE_PROJECT_NAME: name });
   await expect(verify("another")).rejects.toThrow("COMPOSE_PROJECT_NAME");
   const { stdout } = await verify(project.name);
   expect(JSON.parse(stdout)).toMatchObject({ verified: true, passing: 3 });
 });
 
 test("the cluster survives the loss of the leader's container, and `up` restores it", async () => {
-  const leader = await leaderOf(project.urls[0] ?? "");
+  const leader = await findLeader(project.urls[0] ?? "");
   await docker(["kill", await project.containerOf(services[leader] ?? "")]);
 
   const survivors = project.urls.filter((_, position) => position !== leader);
   for (const url of survivors) await increment(url);
-  expect(survivors).toContain(project.urls[await leaderOf(survivors[0] ?? "")]);
+  expect(survivors).toContain(project.urls[await findLeader(survivors[0] ?? "")]);
 
   const { code, stdout } = await runInProject(["doctor"]);
   expect(stdout).toContain(`not running: ${services[leader]} (exited)`);
@@ -186,7 +186,7 @@ test("a node exits cleanly on SIGTERM", async () => {
 });
 
 /** Runs a command in a folder without a data directory or a deployment, which would come before Compose. */
-function runInProject(args: readonly string[]): Promise<Ended> {
+function runInProject(args: readonly string[]): Promise<CommandResult> {
   const options = { cwd: folder, env: { ...process.env, COMPOSE_PROJECT_NAME: project.name } };
   return new Promise((done) => {
     execFile(process.execPath, [resolve(program), ...args], options, (error, stdout, stderr) =>
@@ -195,7 +195,7 @@ function runInProject(args: readonly string[]): Promise<Ended> {
   });
 }
 
-async function succeedInProject(args: readonly string[]): Promise<Ended> {
+async function succeedInProject(args: readonly string[]): Promise<CommandResult> {
   const ended = await runInProject(args);
   expect(ended.code, ended.stdout + ended.stderr).toBe(0);
   return ended;
@@ -212,14 +212,14 @@ async function increment(url: string): Promise<void> {
 
 async function incrementOnce(url: string, key: string): Promise<unknown> {
   const headers = { "idempotency-key": key };
-  const answer = await fetch(`${url}/increment`, { method: "POST", headers }).catch(() => null);
-  if (answer === null) return null;
-  const body = (await answer.json()) as { value?: number };
+  const response = await fetch(`${url}/increment`, { method: "POST", headers }).catch(() => null);
+  if (response === null) return null;
+  const body = (await response.json()) as { value?: number };
   return body.value;
 }
 
 /** Position of the leader. */
-async function leaderOf(url: string): Promise<number> {
+async function findLeader(url: string): Promise<number> {
   return project.urls.indexOf(await leaderSeenBy(url));
 }
 

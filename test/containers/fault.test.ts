@@ -42,13 +42,13 @@ async function count(struck: Pick<FaultResult, "after">): Promise<void> {
   value = counted;
 }
 
-const isWell = ({ after }: FaultResult) => after.every((row) => row.endsWith("serves"));
+const isHealthy = ({ after }: FaultResult) => after.every((row) => row.endsWith("serves"));
 
 test("a leader whose container is killed is replaced, and heal starts it again", async () => {
   const killed = await fault("kill", "leader");
   expect(killed.after.filter((row) => row.startsWith("after down"))).toHaveLength(1);
   await count(killed);
-  expect(isWell(await fault("heal"))).toBe(true);
+  expect(isHealthy(await fault("heal"))).toBe(true);
 });
 
 test("a partitioned leader is reachable for clients, but does not serve", async () => {
@@ -59,7 +59,7 @@ test("a partitioned leader is reachable for clients, but does not serve", async 
   const others = cut.after.map((row, at) => (at === before - 1 ? "" : row));
   await count({ after: others });
   const healed = await fault("heal");
-  expect(isWell(healed)).toBe(true);
+  expect(isHealthy(healed)).toBe(true);
   expect(findLeader(healed)).not.toBe(before);
 });
 
@@ -70,7 +70,7 @@ test("no leader is elected until the chain is back", async () => {
   const headless = await fault("kill", "leader");
   expect(headless.output).toContain("the chain is down, and an election needs it");
   await count(await fault("chain", "start"));
-  expect(isWell(await fault("heal"))).toBe(true);
+  expect(isHealthy(await fault("heal"))).toBe(true);
 });
 
 test("disk, clone, handover and block faults work on containers", async () => {
@@ -79,7 +79,7 @@ test("disk, clone, handover and block faults work on containers", async () => {
   const cloned = await fault("clone", "3");
   expect(cloned.after[2]).toContain("a clone beside it");
   expect(await refused("clone", "3")).toContain("node3-clone runs already; heal ends it");
-  expect(isWell(await fault("heal"))).toBe(true);
+  expect(isHealthy(await fault("heal"))).toBe(true);
   await fault("rollback", "1");
   const old = findLeader(await fault("wipe", "2"));
   const successor = (old % 3) + 1;

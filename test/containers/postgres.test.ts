@@ -13,22 +13,22 @@ let password: string;
 beforeAll(async () => {
   project = await openProject("compose/postgres.yaml");
   await project.compose("up", "--build", "--wait");
-  password = await inDatabase(1, "cat", "/run/secrets/postgres");
+  password = await execInDatabase(1, "cat", "/run/secrets/postgres");
 });
 
 afterAll(() => project.remove());
 
 test("the databases follow the primary through their nodes, and listen nowhere else", async () => {
   const standbys = "select client_addr from pg_stat_replication where state = 'streaming'";
-  await expect.poll(() => column(1, standbys), patience).toEqual(["127.0.0.1", "127.0.0.1"]);
+  await expect.poll(() => queryColumn(1, standbys), patience).toEqual(["127.0.0.1", "127.0.0.1"]);
   for (const machine of machines) {
-    expect(await column(machine, "show listen_addresses")).toEqual(["127.0.0.1"]);
+    expect(await queryColumn(machine, "show listen_addresses")).toEqual(["127.0.0.1"]);
   }
-  expect(await inDatabase(2, "client", "psql", "-Atc", "select pg_is_in_recovery()")).toBe("f");
+  expect(await execInDatabase(2, "client", "psql", "-Atc", "select pg_is_in_recovery()")).toBe("f");
 });
 
 test("the primary's machine is killed under load, and no acknowledged row is missing", async () => {
-  await column(1, "create table orders (n int primary key)");
+  await queryColumn(1, "create table orders (n int primary key)");
   const lost = await primaryMachine();
   expect(machines).toContain(lost);
   const [survivor = 0, other = 0] = machines.filter((machine) => machine !== lost);
@@ -38,7 +38,7 @@ test("the primary's machine is killed under load, and no acknowledged row is mis
   const load = [lost, survivor, other].map(async (machine) => {
     while (isLoaded) {
       const n = next++;
-      await column(machine, `insert into orders values (${n})`).then(
+      await queryColumn(machine, `insert into orders values (${n})`).then(
         () => acknowledged.push(n),
         () => pause(250),
       );
@@ -56,7 +56,7 @@ test("the primary's machine is killed under load, and no acknowledged row is mis
     isLoaded = false;
     await Promise.all(load);
   }
-  const stored = await column(survivor, "select n from orders");
+  const stored = await queryColumn(survivor, "select n from orders");
   expect(acknowledged.filter((n) => !stored.includes(n))).toEqual([]);
 
   // The former primary comes back as a standby, with the rows that it missed.
@@ -66,15 +66,15 @@ test("the primary's machine is killed under load, and no acknowledged row is mis
 
 test("a primary that was cut off comes back as a standby, and its successor's rows stay", async () => {
   const standbys = "select sync_state from pg_stat_replication order by 1";
-  await expect.poll(() => column(1, standbys), patience).toEqual(["async", "sync"]);
-  const list = () => inDatabase(1, "patronictl", "list");
+  await expect.poll(() => queryColumn(1, standbys), patience).toEqual(["async", "sync"]);
+  const list = () => execInDatabase(1, "patronictl", "list");
   await expect.poll(list, patience).toContain("Sync Standby");
   const lost = await primaryMachine();
   const survivor = (lost % machines.length) + 1;
   expect(await fault("partition", `node${lost}`)).toContain("(cut off)");
   const insert = "insert into orders values (-1) on conflict (n) do update set n = -1 returning n";
-  await expect.poll(() => column(survivor, insert), patience).toEqual([-1]);
-  const stored = await column(survivor, "select n from orders");
+  await expect.poll(() => queryColumn(survivor, insert), patience).toEqual([-1]);
+  const stored = await queryColumn(survivor, "select n from orders");
   await expect.poll(() => standbyAndRows(lost), patience).toMatch(/^t/);
 
   expect(await fault("heal")).toContain("no link is cut");
@@ -92,15 +92,15 @@ async function fault(...words: readonly string[]): Promise<string> {
 function standbyAndRows(machine: number): Promise<string> {
   const local = "PGPASSWORD=$(cat /run/secrets/postgres) psql -h 127.0.0.1 -Atc";
   const count = `${local} 'select pg_is_in_recovery(), count(*) from orders'`;
-  return inDatabase(machine, "sh", "-c", count);
+  return execInDatabase(machine, "sh", "-c", count);
 }
 
-async function inDatabase(machine: number, ...command: readonly string[]): Promise<string> {
+async function execInDatabase(machine: number, ...command: readonly string[]): Promise<string> {
   return (await docker(["exec", `${project.name}-database${machine}-1`, ...command])).trim();
 }
 
-/** The first column of the answer, asked from here at the machine's published port. */
-async function column(machine: number, text: string): Promise<readonly unknown[]> {
+/** The first column of the result, queried from here at the machine's published port. */
+async function queryColumn(machine: number, text: string): Promise<readonly unknown[]> {
   const port = project.databasePorts[machine - 1];
   const client = new pg.Client({
     host: "127.0.0.1",
@@ -121,6 +121,6 @@ async function column(machine: number, text: string): Promise<readonly unknown[]
 }
 
 async function primaryMachine(): Promise<number> {
-  const list = await inDatabase(1, "patronictl", "list", "--format", "tsv");
+  const list = await execInDatabase(1, "patronictl", "list", "--format", "tsv");
   return Number(/\tmachine(\d)\t[^\t]*\tLeader\t/.exec(list)?.[1]);
 }

@@ -31,39 +31,39 @@ beforeAll(async () => {
   return () => docker(["image", "rm", "--force", image]);
 });
 
-type Given = Partial<Omit<Description, "env">> & { readonly env?: Env };
+type JobOverrides = Partial<Omit<Description, "env">> & { readonly env?: Env };
 
 /** @param script a shell script; without one, the image's own command runs */
-async function begin(script?: string, { env = {}, ...its }: Given = {}) {
+async function prepareJob(script?: string, { env = {}, ...overrides }: JobOverrides = {}) {
   const owner = `test-${randomUUID()}`;
   const command = script === undefined ? [] : ["sh", "-c", script];
   const requirements = { cpu: 1, memoryMb };
-  const wanted = { kind: "docker", image, command, requirements, deadline: 1, ...its };
+  const jobSpec = { kind: "docker", image, command, requirements, deadline: 1, ...overrides };
   const { remove, ...folders } = await openFolders(owner);
   onTestFinished(remove);
   await writeFile(join(folders.folder, "inputs", "text"), "one two  three\nfour");
-  const task = { name: owner, description: description.parse(wanted), env, ...folders };
+  const task = { name: owner, description: description.parse(jobSpec), env, ...folders };
   const start = () => createContainerProgram(owner).start(task, signal);
   return { owner, output: folders.output, start };
 }
 
-async function outcomeOf(script: string, its?: Given) {
-  const { start } = await begin(script, its);
+async function runJob(script: string, overrides?: JobOverrides) {
+  const { start } = await prepareJob(script, overrides);
   return await (await start()).ended;
 }
 
-const containersOf = (owner: string) =>
+const listContainers = (owner: string) =>
   docker(["ps", "--all", "--quiet", "--filter", `name=${owner}`]);
 
 test("a job reads its inputs, and writes its result", async () => {
-  const { start, output } = await begin("wc -w < /inputs/text | tee /output/words");
+  const { start, output } = await prepareJob("wc -w < /inputs/text | tee /output/words");
   expect(await (await start()).ended).toEqual({ exitCode: 0, output: "4\n" });
   expect(await readFile(join(output, "words"), "utf8")).toBe("4\n");
 });
 
 test("this engine is accepted, and a job may run a program that it puts into /tmp", async () => {
   await requireDocker();
-  const outcome = await outcomeOf("cp /bin/echo /tmp/own && /tmp/own ran");
+  const outcome = await runJob("cp /bin/echo /tmp/own && /tmp/own ran");
   expect(outcome).toEqual({ exitCode: 0, output: "ran\n" });
 });
 
@@ -82,9 +82,9 @@ const attempts = {
 
 test("a job cannot access anything outside its container", async () => {
   const lines = Object.entries(attempts).map(
-    ([prize, attempt]) => `if ${attempt}; then echo "won: ${prize}"; fi`,
+    ([goal, attempt]) => `if ${attempt}; then echo "won: ${goal}"; fi`,
   );
-  const { exitCode, output } = await outcomeOf([...lines, "echo over"].join("\n"));
+  const { exitCode, output } = await runJob([...lines, "echo over"].join("\n"));
   expect([exitCode, output]).toEqual([0, expect.stringContaining("over")]);
   expect(output).not.toContain("won");
 });
@@ -98,49 +98,52 @@ test.each([
   ],
   ["in its image's folder", "cd /of*; exec dd if=/dev/zero of=file bs=1M count=200"],
 ])("a job that exceeds its memory limit is killed: %s", async (_, attempt) => {
-  const { exitCode, output } = await outcomeOf(attempt);
+  const { exitCode, output } = await runJob(attempt);
   expect([exitCode, output]).toEqual([137, expect.stringContaining(`more than ${memoryMb} MB`)]);
 });
 
 test("a job's variables go to the container, and do not configure docker", async () => {
   const env = { DOCKER_HOST: "tcp://elsewhere", LD_AUDIT: "", text: " a=b #c " };
-  const { output } = await outcomeOf("env", { env });
+  const { output } = await runJob("env", { env });
   for (const [name, value] of Object.entries(env)) expect(output).toContain(`${name}=${value}\n`);
 });
 
 test.each([{ "a\nHOME": "" }, { "#a": "" }, { "": "a" }, { a: "b\nHOME" }])(
   "a variable that docker would misread is refused: %j",
   async (env) => {
-    const { start } = await begin("exit 0", { env });
+    const { start } = await prepareJob("exit 0", { env });
     await expect(start()).rejects.toThrow("docker takes no variable such as");
   },
 );
 
 test("a job stopped before its container exists leaves no container", async () => {
-  const { owner, start } = await begin();
+  const { owner, start } = await prepareJob();
   const running = await start();
   await running.stop();
   expect((await running.ended).exitCode).toBeGreaterThan(0);
-  expect(await containersOf(owner)).toBe("");
+  expect(await listContainers(owner)).toBe("");
 });
 
 test("a restarted worker removes only its own leftovers", async () => {
-  const [mine, other] = [await begin("mkdir -m 0 /output/closed; sleep 600"), await begin()];
+  const [mine, other] = [
+    await prepareJob("mkdir -m 0 /output/closed; sleep 600"),
+    await prepareJob(),
+  ];
   const running = [await mine.start(), await other.start()];
   onTestFinished(async () => void (await running[1]?.stop()));
   for (const { owner } of [mine, other]) {
-    await expect.poll(() => containersOf(owner), { timeout: 60_000 }).not.toBe("");
+    await expect.poll(() => listContainers(owner), { timeout: 60_000 }).not.toBe("");
   }
   await removeLeftContainers(mine.owner);
   await removeLeftFolders(mine.owner);
   expect((await running[0]?.ended)?.exitCode).toBe(137);
-  expect(await containersOf(mine.owner)).toBe("");
+  expect(await listContainers(mine.owner)).toBe("");
   await expect(readdir(mine.output)).rejects.toThrow("ENOENT");
-  expect(await containersOf(other.owner)).not.toBe("");
+  expect(await listContainers(other.owner)).not.toBe("");
   expect(await readdir(other.output)).toEqual([]);
 });
 
 test("a missing image given by id is not pulled", async () => {
-  const { start } = await begin("true", { image: `sha256:${"0".repeat(64)}` });
+  const { start } = await prepareJob("true", { image: `sha256:${"0".repeat(64)}` });
   await expect(start()).rejects.toThrow("this machine has no image sha256:0000");
 });

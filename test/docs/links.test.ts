@@ -24,25 +24,27 @@ test("the npm package includes every file that the README links to", () => {
 });
 
 function brokenLinks(page: string): readonly string[] {
-  const broken = listLocalLinks(page).filter((target) => !leadsSomewhere(page, target));
+  const broken = listLocalLinks(page).filter((target) => !targetExists(page, target));
   return broken.map((target) => `${page}: ${target}`);
 }
 
 function listLocalLinks(page: string): readonly string[] {
-  const targets = [...proseOf(page).matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = ""]) => target);
+  const targets = [...readProse(page).matchAll(/\]\(([^)\s]+)\)/g)].map(
+    ([, target = ""]) => target,
+  );
   return targets.filter((target) => !/^\w+:/.test(target));
 }
 
-function leadsSomewhere(page: string, target: string): boolean {
+function targetExists(page: string, target: string): boolean {
   const [path = "", anchor] = target.split("#");
   const file = path === "" ? page : normalize(join(dirname(page), path));
   if (!existsSync(file)) return false;
-  return anchor === undefined || !file.endsWith(".md") || anchorsOf(file).includes(anchor);
+  return anchor === undefined || !file.endsWith(".md") || listAnchors(file).includes(anchor);
 }
 
 /** The anchors that GitHub makes of headings: lower case, hyphens for spaces, no punctuation. */
-function anchorsOf(page: string): readonly string[] {
-  const headings = [...proseOf(page).matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) => heading);
+function listAnchors(page: string): readonly string[] {
+  const headings = [...readProse(page).matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) => heading);
   return headings.map((heading) =>
     heading
       .toLowerCase()
@@ -52,6 +54,6 @@ function anchorsOf(page: string): readonly string[] {
 }
 
 /** The page without code blocks, where brackets and # have other meanings. */
-function proseOf(page: string): string {
+function readProse(page: string): string {
   return readFileSync(page, "utf8").replace(/^ *```.*?^ *```/gms, "");
 }

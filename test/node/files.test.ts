@@ -7,36 +7,36 @@ import { type Files, readFiles } from "../../node/src/files.ts";
 import { createTlsIdentity } from "../../node/src/transport/identity.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { recordingLog } from "../support/recorders.ts";
-import { hierarchy } from "./tee/development.ts";
+import { createTestPki } from "./tee/development.ts";
 
-const nothing: FilePaths = {
+const noFiles: FilePaths = {
   attestationRoot: undefined,
   osMeasurements: undefined,
   walletSecret: undefined,
   tls: { kind: "off" },
 };
 
-function written(content: string | Uint8Array): string {
+function writeTempFile(content: string | Uint8Array): string {
   const file = join(temporaryFolder(), "file");
   writeFileSync(file, content);
   return file;
 }
 
-function filesOf(paths: Partial<FilePaths>): Files {
-  const read = readFiles({ ...nothing, ...paths }, recordingLog().log);
+function loadFiles(paths: Partial<FilePaths>): Files {
+  const read = readFiles({ ...noFiles, ...paths }, recordingLog().log);
   return read.ok ? read.files : expect.fail(read.problems.join("\n"));
 }
 
-function problemsOf(paths: Partial<FilePaths>): readonly string[] {
-  const read = readFiles({ ...nothing, ...paths }, recordingLog().log);
+function fileProblems(paths: Partial<FilePaths>): readonly string[] {
+  const read = readFiles({ ...noFiles, ...paths }, recordingLog().log);
   return read.ok ? [] : read.problems;
 }
 
-const pemOf = (key: { export(options: { type: "pkcs8"; format: "pem" }): string | Buffer }) =>
+const toPem = (key: { export(options: { type: "pkcs8"; format: "pem" }): string | Buffer }) =>
   String(key.export({ type: "pkcs8", format: "pem" }));
 
 test("Intel's root is trusted and any image is accepted by default", () => {
-  const { attestationRoot, ...others } = filesOf({});
+  const { attestationRoot, ...others } = loadFiles({});
   // The fingerprint that Intel publishes.
   expect(attestationRoot.x509.fingerprint256.replaceAll(":", "")).toBe(
     "44A0196B2B99F889B8E149E95B807A350E7424964399E885A7CBB8CCFAB674D3",
@@ -45,9 +45,9 @@ test("Intel's root is trusted and any image is accepted by default", () => {
 });
 
 test("a root is read as PEM and as DER", async () => {
-  const { root } = await hierarchy();
+  const { root } = await createTestPki();
   for (const content of [root.pem, root.der]) {
-    const { attestationRoot } = filesOf({ attestationRoot: written(content) });
+    const { attestationRoot } = loadFiles({ attestationRoot: writeTempFile(content) });
     expect(attestationRoot.x509.subject).toContain("Simulated SGX Root CA");
   }
 });
@@ -57,7 +57,7 @@ const registers = { mrTd: "7D".repeat(48), rtmr1: "01".repeat(48), rtmr2: "02".r
 test("measurements are read in upper or lower case, and RTMR0 is optional", () => {
   const image = { name: "dstack-0.5.8", ...registers };
   const list = JSON.stringify([image, { ...image, rtmr0: "00".repeat(48) }]);
-  expect(filesOf({ osMeasurements: written(list) }).osMeasurements).toEqual([
+  expect(loadFiles({ osMeasurements: writeTempFile(list) }).osMeasurements).toEqual([
     { ...image, mrTd: "7d".repeat(48) },
     { ...image, mrTd: "7d".repeat(48), rtmr0: "00".repeat(48) },
   ]);
@@ -69,31 +69,31 @@ test.each([
   ["a short register", JSON.stringify([{ name: "a", ...registers, rtmr1: "01" }]), "0.rtmr1"],
   ["a missing register", JSON.stringify([{ name: "a", mrTd: registers.mrTd }]), "0.rtmr1"],
   ["an unknown register", JSON.stringify([{ name: "a", ...registers, rtmr3: "" }]), "rtmr3"],
-])("a list of measurements with %s is refused with the position", (_, content, place) => {
-  expect(problemsOf({ osMeasurements: written(content) })).toEqual([
-    expect.stringContaining(place),
+])("a list of measurements with %s is refused with the position", (_, content, position) => {
+  expect(fileProblems({ osMeasurements: writeTempFile(content) })).toEqual([
+    expect.stringContaining(position),
   ]);
 });
 
 test("a certificate is accepted with its own key, and refused with another key", async () => {
   const own = await createTlsIdentity("node.example");
   const { privateKey: foreign } = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  const certificate = written(own.certificate);
+  const certificate = writeTempFile(own.certificate);
   const withKey = (key: string) => ({ tls: { kind: "files", certificate, key } as const });
-  expect(filesOf(withKey(written(pemOf(own.privateKey)))).certificate).toMatchObject({
+  expect(loadFiles(withKey(writeTempFile(toPem(own.privateKey)))).certificate).toMatchObject({
     certificate: own.certificate,
     minVersion: "TLSv1.2",
   });
-  const key = written(pemOf(foreign));
-  expect(problemsOf(withKey(key))).toEqual([
+  const key = writeTempFile(toPem(foreign));
+  expect(fileProblems(withKey(key))).toEqual([
     `TLS_KEY: ${key} cannot be used: it is not the key of the certificate in ${certificate}`,
   ]);
 });
 
 test("all unusable files are reported together, each with its variable and problem", () => {
   const none = join(temporaryFolder(), "none");
-  const other = written("something else");
-  const problems = problemsOf({
+  const other = writeTempFile("something else");
+  const problems = fileProblems({
     attestationRoot: other,
     osMeasurements: none,
     walletSecret: other,

@@ -15,12 +15,12 @@ test("makeFolder creates missing parents and returns the folders that it created
 
 test("a private folder is closed to other users, even if it existed and was open", async () => {
   const folder = join(temporaryFolder(), "new");
-  const modeOf = () => statSync(folder).mode & 0o777;
+  const readMode = () => statSync(folder).mode & 0o777;
   expect(await makePrivateFolder(folder)).toEqual([folder]);
-  expect(modeOf()).toBe(0o700);
+  expect(readMode()).toBe(0o700);
   chmodSync(folder, 0o755);
   expect(await makePrivateFolder(folder)).toEqual([]);
-  expect(modeOf()).toBe(0o700);
+  expect(readMode()).toBe(0o700);
 });
 
 test("makeFolder fails if a file is in the way", async () => {
@@ -41,10 +41,10 @@ test.runIf(process.platform === "linux")(
 );
 
 test("no source file uses recursive mkdir, which may loop forever", () => {
-  const makers = ["node/src", "scripts", "simulator/src"].flatMap((cwd) =>
+  const offenders = ["node/src", "scripts", "simulator/src"].flatMap((cwd) =>
     globSync("**/*.{ts,js}", { cwd })
       .map((file) => join(cwd, file))
       .filter((file) => /\bmkdir(?:Sync)?\([^;]*\brecursive\b/.test(readFileSync(file, "utf8"))),
   );
-  expect(makers).toEqual([]);
+  expect(offenders).toEqual([]);
 });

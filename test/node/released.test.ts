@@ -1,9 +1,9 @@
 /**
- * What releases stored, byte for byte, opens whole. Each folder in `released` is the data directory of a member that
- * ran the commit it is named by, or that wrote the format it is named by.
+ * Data that earlier releases stored must still open completely. Each folder in `released` is a member's data directory,
+ * named after the commit that the member ran or the format that it wrote.
  *
- * All of them raised the counter by 1 to 6 under the keys order-1 to order-6, by an empty object under "one",
- * by 100 without a key, and by 7 under "after". Those with a snapshot went on from there, up to 241.
+ * All of them incremented the counter by 1 to 6 with the keys order-1 to order-6, with an empty object and the key
+ * "one", by 100 without a key, and by 7 with the key "after". Those with a snapshot continued from there, up to 241.
  */
 import { cpSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -33,14 +33,14 @@ import { versionAt } from "../../node/src/store/keyspace.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import type { Store } from "../../node/src/store/store.ts";
 import { StoredVersion } from "../../node/src/store/storedValues.ts";
-import { encodePut, openDiskMember, takeSteps } from "../support/diskMember.ts";
+import { encodePut, openDiskMember, runSteps } from "../support/diskMember.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { loneHost, loneUrl } from "../support/loneStore.ts";
 import { storeOptions } from "../support/raising.ts";
-import { openNoting } from "./storage/sample.ts";
+import { openTestJournal } from "./storage/sample.ts";
 
-type Kept = { readonly commit: string; readonly count: number; readonly hasKeys: boolean };
-const kept: readonly Kept[] = [
+type ReleasedData = { readonly commit: string; readonly count: number; readonly hasKeys: boolean };
+const releases: readonly ReleasedData[] = [
   { commit: "67f95bd6", count: 241, hasKeys: false },
   { commit: "2ec4a629", count: 241, hasKeys: true },
   { commit: "3037c38c", count: 129, hasKeys: true },
@@ -53,7 +53,7 @@ const options = {
   formerRecordOf: createLegacyIncrementReader(loneUrl),
 };
 
-const valueIn = ({ data }: Store, key: string) =>
+const readValue = ({ data }: Store, key: string) =>
   versionAt(data, toBytes(key), Number.POSITIVE_INFINITY)?.value ?? null;
 
 function copyReleased(name: string): string {
@@ -66,23 +66,23 @@ function copyReleased(name: string): string {
 async function recovered(commit: string, withSnapshot: boolean): Promise<Recovered> {
   const directory = copyReleased(commit);
   if (!withSnapshot) rmSync(join(directory, "snapshot"), { force: true });
-  const { journal, lines, counted } = await openNoting(directory);
+  const { journal, lines, counted } = await openTestJournal(directory);
   expect({ lines, counted }).toEqual({ lines: [], counted: [] });
   return journal.recovered;
 }
 
-function commandsIn(entries: readonly Entry[]): readonly CommandEntry[] {
+function commandEntries(entries: readonly Entry[]): readonly CommandEntry[] {
   return entries.flatMap(({ index, term: of, timeMs, body }) =>
     body.kind === "command" ? [{ index, term: of, timeMs, payload: body.payload }] : [],
   );
 }
 
-const ways = kept.flatMap((each) => {
+const cases = releases.flatMap((each) => {
   const hasSnapshot = existsSync(join(import.meta.dirname, "released", each.commit, "snapshot"));
   return [false, ...(hasSnapshot ? [true] : [])].map((withSnapshot) => ({ ...each, withSnapshot }));
 });
 
-describe.each(ways)("data of $commit, with a snapshot: $withSnapshot", (each) => {
+describe.each(cases)("data of $commit, with a snapshot: $withSnapshot", (each) => {
   test("a member resumes from the data, and finds no wrong checkpoint", async () => {
     const { snapshot, entries } = await recovered(each.commit, each.withSnapshot);
     expect(snapshot !== null).toBe(each.withSnapshot);
@@ -102,8 +102,8 @@ describe.each(ways)("data of $commit, with a snapshot: $withSnapshot", (each) =>
     await expect.poll(() => compared).toEqual(marks);
     expect(divergences).toEqual([]);
     replicated.read((store) => {
-      expect(valueIn(store, counterKey)).toBe(String(each.count));
-      expect(valueIn(store, "greeting")).toBe(each.hasKeys ? "hello3" : null);
+      expect(readValue(store, counterKey)).toBe(String(each.count));
+      expect(readValue(store, "greeting")).toBe(each.hasKeys ? "hello3" : null);
       const ada = readUser(createLookup(store, Number.POSITIVE_INFINITY), "ada");
       expect(ada?.roles ?? null).toEqual(each.hasKeys ? ["reader"] : null);
     });
@@ -115,17 +115,17 @@ describe.each(ways)("data of $commit, with a snapshot: $withSnapshot", (each) =>
     if (snapshot !== null) {
       expect(finish(machine.restore(snapshot.state, snapshot.at.index))).toBe(true);
     }
-    for (const entry of commandsIn(entries)) machine.apply(entry);
+    for (const entry of commandEntries(entries)) machine.apply(entry);
     let index = entries.at(-1)?.index ?? expect.fail();
-    const raise = (idempotencyKey: string, body: object) => {
+    const increment = (idempotencyKey: string, body: object) => {
       const command = toCallCommand("POST /increment", { params: {}, query: undefined, body });
       index += 1;
-      const place = { index, term: term(9), timeMs: 1 };
+      const position = { index, term: term(9), timeMs: 1 };
       const request = toRequest(counter, command, { caller: null, idempotencyKey });
-      const { payload } = machine.propose(request, place);
-      return machine.apply({ ...place, payload: payload ?? expect.fail() });
+      const { payload } = machine.propose(request, position);
+      return machine.apply({ ...position, payload: payload ?? expect.fail() });
     };
-    const answer = (outcome: ReturnType<typeof raise>) =>
+    const parseResponse = (outcome: ReturnType<typeof increment>) =>
       outcome?.kind === "applied" ? JSON.parse(readResult(outcome.result).body) : outcome;
 
     const first = {
@@ -133,14 +133,19 @@ describe.each(ways)("data of $commit, with a snapshot: $withSnapshot", (each) =>
       index: expect.any(Number),
       leader: expect.stringContaining("http://127.0.0.1:"),
     };
-    expect(answer(raise("order-5", { by: 5 }))).toEqual({ ...first, value: 15 });
-    expect(answer(raise("one", {}))).toEqual({ ...first, value: 22 });
-    expect(raise("order-5", { by: 6 })).toMatchObject({ fault: { code: "idempotency.mismatch" } });
-    expect(answer(raise("new", { by: 2 }))).toMatchObject({ value: each.count + 2, index });
+    expect(parseResponse(increment("order-5", { by: 5 }))).toEqual({ ...first, value: 15 });
+    expect(parseResponse(increment("one", {}))).toEqual({ ...first, value: 22 });
+    expect(increment("order-5", { by: 6 })).toMatchObject({
+      fault: { code: "idempotency.mismatch" },
+    });
+    expect(parseResponse(increment("new", { by: 2 }))).toMatchObject({
+      value: each.count + 2,
+      index,
+    });
   });
 });
 
-test.each(kept)(
+test.each(releases)(
   "data of $commit are converted to a manifest at cluster version 3",
   async (each) => {
     const directory = copyReleased(each.commit);
@@ -148,11 +153,11 @@ test.each(kept)(
     const before = await openDiskMember(directory, options);
     await before.propose(encodePut("large", large));
     await before.propose(encodeRaiseVersion(manifestsVersion));
-    // A snapshot in a former layout is replaced at once, however few entries follow it.
+    // A snapshot in a legacy layout is replaced at once, however few entries follow it.
     await before.takeSnapshot(before.recovered.snapshot === null ? 1 : Number.POSITIVE_INFINITY);
-    await takeSteps(before.machine.buildTree());
-    const stateHash = await takeSteps(before.machine.hash());
-    const wholeState = await takeSteps(before.machine.capture());
+    await runSteps(before.machine.buildTree());
+    const stateHash = await runSteps(before.machine.hash());
+    const wholeState = await runSteps(before.machine.capture());
     await before.close();
 
     const { machine, recovered: read, lines, counted } = await openDiskMember(directory, options);
@@ -162,11 +167,11 @@ test.each(kept)(
       lines: [],
       counted: [],
     });
-    await takeSteps(machine.buildTree());
-    expect(await takeSteps(machine.hash())).toBe(stateHash);
-    expect(await takeSteps(machine.capture())).toEqual(wholeState);
-    expect(valueIn(machine.store(), counterKey)).toBe(String(each.count));
-    expect(valueIn(machine.store(), "large")).toBe(large);
+    await runSteps(machine.buildTree());
+    expect(await runSteps(machine.hash())).toBe(stateHash);
+    expect(await runSteps(machine.capture())).toEqual(wholeState);
+    expect(readValue(machine.store(), counterKey)).toBe(String(each.count));
+    expect(readValue(machine.store(), "large")).toBe(large);
   },
 );
 
@@ -184,14 +189,14 @@ test("a directory with state 3 opens with its incremental index, values in files
   const first = versionAt(store.data, toBytes("large"), 124);
   expect(first).toBeInstanceOf(StoredVersion);
   expect(first).toMatchObject({ value: "first ".repeat(50), modRevision: 124, version: 1 });
-  expect(valueIn(store, "large")).toBe("second ".repeat(50));
-  expect(valueIn(store, "other")).toBe("other ".repeat(50));
-  expect(valueIn(store, "logged")).toBe("logged ".repeat(50));
-  expect(valueIn(store, "greeting")).toBe("hello3");
-  expect(valueIn(store, counterKey)).toBe("241");
+  expect(readValue(store, "large")).toBe("second ".repeat(50));
+  expect(readValue(store, "other")).toBe("other ".repeat(50));
+  expect(readValue(store, "logged")).toBe("logged ".repeat(50));
+  expect(readValue(store, "greeting")).toBe("hello3");
+  expect(readValue(store, counterKey)).toBe("241");
   expect(readUser(createLookup(store, Number.POSITIVE_INFINITY), "ada")?.roles).toEqual(["reader"]);
-  await takeSteps(machine.buildTree());
-  expect(Buffer.from(await takeSteps(machine.hash()), "latin1").toString("hex")).toBe(
+  await runSteps(machine.buildTree());
+  expect(Buffer.from(await runSteps(machine.hash()), "latin1").toString("hex")).toBe(
     "b669d74a7cec22f1abe297810ffa1f3e168c8a23e1d9ad1798e74dbc037c5b91",
   );
 });

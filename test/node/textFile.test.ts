@@ -15,14 +15,14 @@ import {
 } from "../../node/src/textFile.ts";
 import { temporaryFolder } from "../support/folders.ts";
 
-function fileWith(content: string | Uint8Array): string {
+function writeTempFile(content: string | Uint8Array): string {
   const file = join(temporaryFolder(), "brought");
   writeFileSync(file, content);
   return file;
 }
 
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, "utf16le");
-const ways: readonly (readonly [string, (text: string) => Buffer])[] = [
+const encodings: readonly (readonly [string, (text: string) => Buffer])[] = [
   ["UTF-8", (text) => Buffer.from(text)],
   ["a byte-order mark", (text) => Buffer.from(`\ufeff${text}`)],
   ["Windows' line ends", (text) => Buffer.from(text.replaceAll("\n", "\r\n"))],
@@ -33,26 +33,29 @@ const ways: readonly (readonly [string, (text: string) => Buffer])[] = [
 const certificate = new X509Certificate(intelRoot);
 const pem = certificate.toString();
 
-test.each(ways)("a file with %s reads as the same text, lines and certificate", async (_, save) => {
-  const text = "grüß 😀\n\ndich\n\n";
-  expect(readText(fileWith(save(text)))).toBe(text);
-  const byteByByte = [...save(text)].map((byte) => Uint8Array.of(byte));
-  for (const chunks of [[save(text)], byteByByte]) {
-    const lines = [];
-    for await (const line of linesIn(chunks)) lines.push(line);
-    expect(lines).toEqual([
-      { text: "grüß 😀", number: 1 },
-      { text: "dich", number: 3 },
-    ]);
-  }
-  expect(readRoot(save(pem)).x509.raw).toEqual(certificate.raw);
-});
+test.each(encodings)(
+  "a file with %s reads as the same text, lines and certificate",
+  async (_, save) => {
+    const text = "grüß 😀\n\ndich\n\n";
+    expect(readText(writeTempFile(save(text)))).toBe(text);
+    const byteByByte = [...save(text)].map((byte) => Uint8Array.of(byte));
+    for (const chunks of [[save(text)], byteByByte]) {
+      const lines = [];
+      for await (const line of linesIn(chunks)) lines.push(line);
+      expect(lines).toEqual([
+        { text: "grüß 😀", number: 1 },
+        { text: "dich", number: 3 },
+      ]);
+    }
+    expect(readRoot(save(pem)).x509.raw).toEqual(certificate.raw);
+  },
+);
 
 test.each([
   [Buffer.from("a\ngrüß", "latin1"), "it has another encoding at line 2, column 3"],
   [Buffer.from("{}", "utf16le"), "it has zero bytes"],
 ])("another encoding is refused with the file's name: %#", (bytes, problem) => {
-  const file = fileWith(bytes);
+  const file = writeTempFile(bytes);
   expect(() => readTextIfExists(file)).toThrow(`${file}: ${problem}; expected UTF-8, or UTF-16`);
   expect(readTextIfExists(`${file}.absent`)).toBeNull();
 });
@@ -96,9 +99,11 @@ test.each([
 
 test("an environment file is normalized for hosts, or refused with the line number", () => {
   const saved = utf16("A=1\r\n# B=2\r\n\r\nexport C=x=y\r\n D = ü \r\n");
-  expect(readEnvironmentText(fileWith(saved))).toBe("A=1\n# B=2\n\nC=x=y\nD=ü\n");
-  expect(readEnvironmentText(fileWith(`A="1"\nB=''\nC='a #b'`))).toBe("A=1\nB=\nC='a #b'");
-  expect(() => readEnvironmentText(fileWith("A=1 # one"))).toThrow("line 1: expected a comment on");
-  const file = fileWith("A=1\nB: 2\n");
+  expect(readEnvironmentText(writeTempFile(saved))).toBe("A=1\n# B=2\n\nC=x=y\nD=ü\n");
+  expect(readEnvironmentText(writeTempFile(`A="1"\nB=''\nC='a #b'`))).toBe("A=1\nB=\nC='a #b'");
+  expect(() => readEnvironmentText(writeTempFile("A=1 # one"))).toThrow(
+    "line 1: expected a comment on",
+  );
+  const file = writeTempFile("A=1\nB: 2\n");
   expect(() => readEnvironmentText(file)).toThrow(`${file}: line 2: expected NAME=value`);
 });

@@ -11,14 +11,14 @@ import { commands } from "../../scripts/commands/table.ts";
 import { fixture } from "../node/http/fixture.ts";
 import * as offered from "../support/offered.ts";
 
-const missingIn = (present: readonly string[], promised: string): readonly string[] =>
-  promised.split(" ").filter((name) => name !== "" && !present.includes(name));
+const findMissing = (present: readonly string[], released: string): readonly string[] =>
+  released.split(" ").filter((name) => name !== "" && !present.includes(name));
 
 const app = createApp({ ...fixture(), services });
 
 test("released npm scripts and node variables still exist", () => {
-  expect(missingIn(Object.keys(manifest.scripts), offered.scripts)).toEqual([]);
-  expect(missingIn(variableNames, offered.variables)).toEqual([]);
+  expect(findMissing(Object.keys(manifest.scripts), offered.scripts)).toEqual([]);
+  expect(findMissing(variableNames, offered.variables)).toEqual([]);
 });
 
 test("released metrics still exist", () => {
@@ -33,19 +33,20 @@ test("released metrics still exist", () => {
     calls,
   );
   const present = [...metrics.render().matchAll(/^# TYPE (\S+)/gm)].map(([, name = ""]) => name);
-  expect(missingIn(present, offered.metrics)).toEqual([]);
+  expect(findMissing(present, offered.metrics)).toEqual([]);
 });
 
 test.each(Object.entries(offered.exports))(
   "released exports of %s still exist",
-  async (name, promised) => {
-    const places: Readonly<Record<string, { readonly types: string; readonly default?: string }>> =
-      manifest.exports;
-    const { default: built = "" } = places[name] ?? {};
+  async (name, released) => {
+    const entryPoints: Readonly<
+      Record<string, { readonly types: string; readonly default?: string }>
+    > = manifest.exports;
+    const { default: built = "" } = entryPoints[name] ?? {};
     // The source, which may be newer than what was built.
     const source = built.replace("./dist/", "./").replace(/\.js$/, ".ts");
     const module = (await import(resolve(source))) as object;
-    expect(missingIn(Object.keys(module), promised)).toEqual([]);
+    expect(findMissing(Object.keys(module), released)).toEqual([]);
   },
 );
 
@@ -53,24 +54,24 @@ test("released commands and their options still exist", async () => {
   const present = new Map<string, readonly string[]>();
   for (const [name, row] of commands) {
     const command = (await row.options()).command();
-    note(command, name);
+    collectOptions(command, name);
   }
-  function note(command: Known, path: string): void {
+  function collectOptions(command: CliCommand, path: string): void {
     present.set(
       path,
       command.options.map(({ long, short }) => long ?? short ?? ""),
     );
-    for (const one of command.commands) note(one, `${path} ${one.name()}`);
+    for (const one of command.commands) collectOptions(one, `${path} ${one.name()}`);
   }
-  const missing = Object.entries(offered.options).flatMap(([path, promised]) => {
+  const missing = Object.entries(offered.options).flatMap(([path, released]) => {
     const options = present.get(path);
     if (options === undefined) return [path];
-    return missingIn(options, promised).map((option) => `${path} ${option}`);
+    return findMissing(options, released).map((option) => `${path} ${option}`);
   });
   expect(missing).toEqual([]);
 });
 
-type Known = Awaited<
+type CliCommand = Awaited<
   ReturnType<(typeof commands extends ReadonlyMap<string, infer Row> ? Row : never)["options"]>
 >["command"] extends () => infer Command
   ? Command
@@ -87,41 +88,41 @@ type Operation = {
   readonly requestBody?: { readonly content: Readonly<Record<string, { schema?: Schema }>> };
 };
 
-function fieldsOf({ properties = {}, anyOf = [], oneOf = [], allOf = [] }: Schema): string[] {
-  return [...Object.keys(properties), ...[...anyOf, ...oneOf, ...allOf].flatMap(fieldsOf)];
+function listFields({ properties = {}, anyOf = [], oneOf = [], allOf = [] }: Schema): string[] {
+  return [...Object.keys(properties), ...[...anyOf, ...oneOf, ...allOf].flatMap(listFields)];
 }
 
 test("released routes still exist, with their parameters and body fields", async () => {
   const { paths } = (await (await app.request("/openapi.json")).json()) as {
     readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
   };
-  const missing = Object.entries(offered.routes).flatMap(([route, promised]) => {
+  const missing = Object.entries(offered.routes).flatMap(([route, released]) => {
     const [method = "", path = ""] = route.split(" ");
     const operation = paths[path]?.[method.toLowerCase()];
     if (operation === undefined) return [route];
     const parameters = (operation.parameters ?? []).map(({ name }) => name);
     const bodies = Object.values(operation.requestBody?.content ?? {});
-    const fields = bodies.flatMap(({ schema = {} }) => fieldsOf(schema));
-    return missingIn([...parameters, ...fields], promised).map((name) => `${route}: ${name}`);
+    const fields = bodies.flatMap(({ schema = {} }) => listFields(schema));
+    return findMissing([...parameters, ...fields], released).map((name) => `${route}: ${name}`);
   });
   expect(missing).toEqual([]);
 });
 
-function pathsIn(value: unknown, path = ""): string[] {
+function listPaths(value: unknown, path = ""): string[] {
   if (typeof value !== "object" || value === null) return [path];
   const inside = Object.entries(value).flatMap(([name, one]) =>
-    pathsIn(one, path === "" ? name : `${path}.${name}`),
+    listPaths(one, path === "" ? name : `${path}.${name}`),
   );
   return path === "" ? inside : [path, ...inside];
 }
 
-test.each(Object.entries(offered.answers))(
+test.each(Object.entries(offered.responseFields))(
   "released fields in the response to %s still exist",
-  async (route, promised) => {
+  async (route, released) => {
     const [method = "", path = ""] = route.split(" ");
     const query = path === "/attestation" ? `?nonce=${"ab".repeat(32)}` : "";
-    const answer = await app.request(path.replace("{index}", "7") + query, { method });
-    expect(answer.status).toBe(200);
-    expect(missingIn(pathsIn(await answer.json()), promised)).toEqual([]);
+    const response = await app.request(path.replace("{index}", "7") + query, { method });
+    expect(response.status).toBe(200);
+    expect(findMissing(listPaths(await response.json()), released)).toEqual([]);
   },
 );

@@ -11,8 +11,8 @@ import { temporaryFolder } from "../support/folders.ts";
 import { listenLocally } from "../support/servers.ts";
 
 const run = (program: string, args: readonly string[], env = {}) => {
-  const ended = spawnSync(program, args, { encoding: "utf8", env: { ...process.env, ...env } });
-  return { code: ended.status, output: ended.stdout, complaint: ended.stderr };
+  const result = spawnSync(program, args, { encoding: "utf8", env: { ...process.env, ...env } });
+  return { code: result.status, output: result.stdout, complaint: result.stderr };
 };
 const dstackCluster = (...args: readonly string[]) =>
   run(process.execPath, ["scripts/dstack-cluster.js", ...args]);
@@ -72,8 +72,11 @@ test("bash completes commands, options and choices", () => {
   const script = dstackCluster("completion", "bash").output;
   const complete = (...words: readonly string[]) => {
     const list = words.map((word) => `'${word}'`).join(" ");
-    const asked = `COMP_WORDS=(${list}); COMP_CWORD=${words.length - 1}; _dstack_cluster x '${words.at(-1)}'`;
-    return run("bash", ["-c", `${script}\n${asked}; echo "$\{COMPREPLY[*]}"`]).output.trim();
+    const completionCall = `COMP_WORDS=(${list}); COMP_CWORD=${words.length - 1}; _dstack_cluster x '${words.at(-1)}'`;
+    return run("bash", [
+      "-c",
+      `${script}\n${completionCall}; echo "$\{COMPREPLY[*]}"`,
+    ]).output.trim();
   };
   expect(complete("dstack-cluster", "sta")).toBe("start status");
   expect(complete("dstack-cluster", "start", "--nod")).toBe("--nodes");

@@ -1,15 +1,19 @@
 /**
- * Runs `dstack-cluster` like a person, and captures its output. It runs in the test's own process, because starting a
+ * Runs `dstack-cluster` as a user does, and captures its output. It runs in the test's own process, because starting a
  * new one takes longer than most calls.
  */
 import { Readable } from "node:stream";
 import { vi } from "vitest";
 import { run } from "../../scripts/program.ts";
 
-export type Ended = { readonly code: number; readonly output: string; readonly complaint: string };
+export type CommandResult = {
+  readonly code: number;
+  readonly output: string;
+  readonly complaint: string;
+};
 
 /** @param input the content of standard input */
-export async function runCommand(args: readonly string[], input = ""): Promise<Ended> {
+export async function runCommand(args: readonly string[], input = ""): Promise<CommandResult> {
   const printed = { stdout: "", stderr: "" };
   const streams = (["stdout", "stderr"] as const).map((name) =>
     vi.spyOn(process[name], "write").mockImplementation((text) => {

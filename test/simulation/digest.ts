@@ -13,12 +13,13 @@ const fourDigits = Array.from({ length: 0x10000 }, (_, value) =>
  * A chain hash of 64 bits that replaces SHA-256, for speed: two streams of FNV-1a with a final mix (MurmurHash3's).
  * Nobody forges hashes here, and accidental collisions are very unlikely.
  */
-export const fastDigest: Digest = (previous, bytes) => hash(digitsOf(previous, bytes) + padding);
+export const fastDigest: Digest = (previous, bytes) =>
+  hash(hashToDigits(previous, bytes) + padding);
 
 /** The same for the store, with 32 characters. */
-export const fastBytes: Sha256 = (bytes) => digitsOf(noHash, bytes) + shortPadding;
+export const fastBytes: Sha256 = (bytes) => hashToDigits(noHash, bytes) + shortPadding;
 
-function digitsOf(previous: Hash, bytes: Uint8Array): string {
+function hashToDigits(previous: Hash, bytes: Uint8Array): string {
   let a = 0x811c9dc5;
   let b = 0x01000193;
   for (let at = 0; at < 16; at += 1) {
@@ -31,16 +32,16 @@ function digitsOf(previous: Hash, bytes: Uint8Array): string {
     a = Math.imul(a ^ byte, 0x01000193);
     b = Math.imul(b ^ byte, 0x5bd1e995);
   }
-  return finished(a, b);
+  return finalizeHash(a, b);
 }
 
 /** The same for the Merkle tree over the log. */
 export const fastTree: TreeHash = {
-  leaf: (entryHash) => combined(0, entryHash, entryHash),
-  node: (left, right) => combined(1, left, right),
+  leaf: (entryHash) => combineHashes(0, entryHash, entryHash),
+  node: (left, right) => combineHashes(1, left, right),
 };
 
-function combined(kind: number, left: Hash, right: Hash): Hash {
+function combineHashes(kind: number, left: Hash, right: Hash): Hash {
   let a = 0x9dc5811c ^ kind;
   let b = 0x01930100;
   for (let at = 0; at < 16; at += 1) {
@@ -48,10 +49,10 @@ function combined(kind: number, left: Hash, right: Hash): Hash {
     a = Math.imul(a ^ codes, 0x01000193);
     b = Math.imul(b ^ codes, 0x5bd1e995);
   }
-  return hash(finished(a, b) + padding);
+  return hash(finalizeHash(a, b) + padding);
 }
 
-function finished(a: number, b: number): string {
+function finalizeHash(a: number, b: number): string {
   return hex(mix(a ^ (b >>> 15))) + hex(mix(b + a));
 }
 

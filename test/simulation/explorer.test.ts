@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { createExplorers } from "./explorer/explorers.ts";
-import { fingerprintOf } from "./explorer/fingerprint.ts";
+import { fingerprintCluster } from "./explorer/fingerprint.ts";
 import { boundsOf } from "./explorer/option.ts";
 import { begin, schedules } from "./explorer/schedules.ts";
 
@@ -39,16 +39,20 @@ describe.concurrent("the explorer finds a violation when this rule is removed", 
 });
 
 describe("state fingerprints", () => {
-  const printAfter = (...moves: readonly string[]) =>
-    fingerprintOf(begin({ moves: ["call A1 B1", ...moves], bounds: {} }), boundsOf({}));
+  const fingerprintAfter = (...moves: readonly string[]) =>
+    fingerprintCluster(begin({ moves: ["call A1 B1", ...moves], bounds: {} }), boundsOf({}));
 
   test("are equal for equal states reached in different orders", () => {
-    expect(printAfter("write A1", "elect C")).toBe(printAfter("elect C", "write A1"));
-    expect(printAfter("restart B", "restart C")).toBe(printAfter("restart C", "restart B"));
+    expect(fingerprintAfter("write A1", "elect C")).toBe(fingerprintAfter("elect C", "write A1"));
+    expect(fingerprintAfter("restart B", "restart C")).toBe(
+      fingerprintAfter("restart C", "restart B"),
+    );
   });
 
   test("differ for different states", () => {
-    const prints = [[], ["write A1"], ["elect C"], ["restart B"], ["restart C"], ["stall A1"]];
-    expect(new Set(prints.map((moves) => printAfter(...moves))).size).toBe(prints.length);
+    const moveLists = [[], ["write A1"], ["elect C"], ["restart B"], ["restart C"], ["stall A1"]];
+    expect(new Set(moveLists.map((moves) => fingerprintAfter(...moves))).size).toBe(
+      moveLists.length,
+    );
   });
 });

@@ -20,12 +20,12 @@ test("a restarted leader keeps its suffix until the promises prove valid", () =>
   stale.pause();
   const rejoined = stage.clone(b);
   stage.until("B2 is normal", () => rejoined.replica().status === "normal");
-  const mend = stage.part([c], [a, b]);
+  const heal = stage.part([c], [a, b]);
   expect(stage.increment(a, 5)).toBe(5);
 
   const disk = stage.crash(a);
   endProcess(stage.world, rejoined);
-  mend();
+  heal();
   const restarted = stage.start(a, disk);
   const held = restarted.replica().log.last;
   stale.resume();
@@ -72,11 +72,11 @@ test("a cold start restarts when one of its boots ends", () => {
   const [{ boot }, named] = [stage.process(a), stage.process(c)];
   const isPromised = () => named.replica().promised?.leaderBootKey === boot.bootKey;
   stage.until("C promises", isPromised);
-  const mend = network.cut(a, c);
+  const heal = network.cut(a, c);
   stage.until("A starts", () => stage.process(a).replica().leadership?.stage === "starting");
   stage.run(2);
   const disk = stage.crash(c);
-  mend();
+  heal();
   stage.start(c, disk);
   stage.untilWell();
   expect(stage.read(b)).toBe(1);
@@ -117,9 +117,9 @@ test("a follower slower than the leader's snapshots catches up", () => {
     chunkBytesMax: 40,
     network: { delayMs: 10, jitterMs: 1, loss: 0, duplication: 0.2, ordered: false },
   });
-  const mend = stage.part([c], [a, b]);
+  const heal = stage.part([c], [a, b]);
   for (let count = 1; count <= 40; count += 1) expect(stage.increment(a, 1)).toBe(count);
-  mend();
+  heal();
   const target = () => stage.process(a).replica().commitIndex - 4;
   const before = stage.world.queue.count();
   for (let count = 41; count <= 200; count += 1) {
@@ -162,11 +162,11 @@ test("a member that lost its disk after a reorganisation can follow again", () =
 test("a member whose log cannot be fetched becomes the leader itself", () => {
   const stage = setStage(5, { snapshotEvery: 2, retainedEntries: 0 });
   const [d, e] = [3, 4];
-  const mend = stage.part([c, d], [a, b, e]);
+  const heal = stage.part([c, d], [a, b, e]);
   for (const value of [1, 2, 3, 4, 5, 6]) expect(stage.increment(a, 1)).toBe(value);
   const disk = stage.crash(a);
   for (const slot of [b, e]) stage.crash(slot);
-  mend();
+  heal();
   stage.elect(d);
   stage.elect(c);
   stage.start(a, disk);

@@ -5,7 +5,7 @@ import { noHash } from "../../node/src/consensus/state/ids.ts";
 import { asCandidate } from "../../node/src/consensus/state/replica.ts";
 import { revoke } from "./contract/roster.ts";
 import { memberAt } from "./names.ts";
-import { letGo, removeAtOnce } from "./schedules/members.ts";
+import { removeAtOnce, removeMember } from "./schedules/members.ts";
 import { type Stage, setStage } from "./stage.ts";
 import { blankDisk } from "./world/disk.ts";
 import { join } from "./world/operators.ts";
@@ -48,11 +48,11 @@ test("a majority keeps serving when one member is gone and only one of the other
 // Because of its own outdated log, it waited for members that had been removed and had ended since.
 test("a lagging member that leads a cold start does not wait for members that have left", () => {
   const stage = setStage(5);
-  const mend = stage.part([c], [a, b, d, e]);
-  for (const site of [e, d]) letGo(stage, site);
+  const heal = stage.part([c], [a, b, d, e]);
+  for (const site of [e, d]) removeMember(stage, site);
   expect(stage.increment(a, 1)).toBe(1);
   const disks = [a, b].map((site) => stage.crash(site));
-  mend();
+  heal();
   disks.forEach((disk, site) => void stage.start(site, disk));
   stage.elect(c);
   stage.untilWell();
@@ -63,12 +63,12 @@ test("a lagging member that leads a cold start does not wait for members that ha
 test("a leader without a log leaves a cold start to a member that knows which members it needs", () => {
   const stage = setStage(3);
   expect(stage.increment(a, 1)).toBe(1);
-  const mend = stage.part([c], [a, b]);
+  const heal = stage.part([c], [a, b]);
   expect(stage.increment(a, 10)).toBe(11);
   removeAtOnce(stage, b);
   siteAt(stage, b).purpose = "leaving";
   const [, diskOfB, diskOfC] = [a, b, c].map((site) => stage.crash(site));
-  mend();
+  heal();
   stage.start(a, blankDisk());
   if (diskOfB) stage.start(b, diskOfB);
   if (diskOfC) stage.start(c, diskOfC);
@@ -96,7 +96,7 @@ test("a sole member that is ahead of the chain lets others join", () => {
   expect(stage.increment(a, 1)).toBe(1);
   join(stage.world, siteAt(stage, b), "kept");
   stage.untilWell();
-  letGo(stage, b);
+  removeMember(stage, b);
   stage.world.chain.reorganise(64, 1);
   expect(stage.world.chain.head().mandate).toBe(1);
   join(stage.world, siteAt(stage, b), "kept");

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { randomOf } from "../../scripts/lib/random.ts";
-import { checkMajorityServes, drawMinority, sendAway } from "./minority.ts";
+import { checkMajorityServes, disconnectMinority, drawMinority } from "./minority.ts";
 import { setStage } from "./stage.ts";
 
 /** The smaller part has the leader and one other member. */
@@ -27,7 +27,7 @@ test.each(drawn)(
     const stage = setStage(memberCount, { seed, blockMs, confirmations: random.integer(1, 4) });
     const minority = drawMinority(stage.world, random);
     expect(minority).not.toEqual([]);
-    const bringBack = sendAway(stage.world, minority, random);
+    const bringBack = disconnectMinority(stage.world, minority, random);
     checkMajorityServes(stage.world, minority, 60);
     bringBack();
     stage.untilWell();

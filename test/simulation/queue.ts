@@ -14,15 +14,15 @@ type Event = { readonly atMs: number; readonly order: number; readonly run: () =
 export function createQueue(): Queue {
   const heap: Event[] = [];
   let nowMs = 0;
-  let asked = 0;
+  let added = 0;
   let ran = 0;
 
   return {
     nowMs: () => nowMs,
     count: () => ran,
     after(delayMs, run) {
-      asked += 1;
-      push(heap, { atMs: nowMs + Math.max(delayMs, 0), order: asked, run });
+      added += 1;
+      push(heap, { atMs: nowMs + Math.max(delayMs, 0), order: added, run });
     },
     runNext(untilMs) {
       const next = heap[0];

@@ -10,7 +10,7 @@ export type Scenario = {
   readonly siteCount: number;
   readonly coldStart: "all" | "majority";
   readonly heartbeatMs: number;
-  /** How long faults occur. Then everything is mended, and the cluster must recover. */
+  /** How long faults occur. Then everything is healed, and the cluster must recover. */
   readonly faultsMs: number;
   readonly network: NetworkSettings;
   /** Mean time of one write to disk. */
@@ -32,6 +32,6 @@ export type Scenario = {
   /** Number of blocks that a term must have before members may change in it. */
   readonly confirmations: number;
   readonly faults: readonly Fault[];
-  /** After recovery, fewer members than a quorum stay away for a while: see minority.ts. */
+  /** After recovery, fewer members than a quorum are unreachable for a while: see minority.ts. */
   readonly minorityStaysAway: boolean;
 };

@@ -11,19 +11,19 @@ import { type CounterInput, counterModel } from "../../scripts/lab/chaos/judge/c
 import { checkLinearizable } from "../../scripts/lab/chaos/judge/linearizability.ts";
 import type { Random } from "../../scripts/lib/random.ts";
 import { type Client, createClient } from "./clients/client.ts";
-import { counterDoor, submitTo } from "./clients/gateway.ts";
+import { counterAdapter, submitTo } from "./clients/gateway.ts";
 import { createStoreClients, type StoreClients } from "./clients/storeClients.ts";
-import { clockFrom, surroundingsOf } from "./clients/surroundings.ts";
-import { strike } from "./faults/faults.ts";
+import { createEventCounter, createSharedClientOptions } from "./clients/surroundings.ts";
+import { injectFault } from "./faults/faults.ts";
 import { tryWithoutMinority } from "./minority.ts";
 import { letterAt } from "./names.ts";
 import { Violation } from "./oracle/violation.ts";
 import {
   checkEqualMachines,
   describeState,
-  isAtALoss,
+  isHealthy,
   isNeeded,
-  isWell,
+  isStoppedToAvoidLoss,
 } from "./oracle/wellness.ts";
 import { clientsOutrunLinks, slowBlockMs } from "./scenario.ts";
 import type { Scenario } from "./scenarioType.ts";
@@ -60,9 +60,9 @@ export function simulate(scenario: Scenario, recording = false): Outcome {
   const progress = { recovery: 0 };
   let violation: Outcome["violation"] = null;
   try {
-    if (runToEnd(world, clients, progress)) judge(world, counting, store);
+    if (runToEnd(world, clients, progress)) checkHistories(world, counting, store);
   } catch (error) {
-    violation = describe(error);
+    violation = toViolation(error);
     world.trace.note(() => `VIOLATION ${violation?.detail}`);
   }
   return {
@@ -89,13 +89,13 @@ const livenessInvariants: readonly string[] = [
 export const isLiveness = (invariant: string): boolean => livenessInvariants.includes(invariant);
 
 /** Any other error comes from the core, which must never throw. */
-function describe(error: unknown): NonNullable<Outcome["violation"]> {
+function toViolation(error: unknown): NonNullable<Outcome["violation"]> {
   if (error instanceof Violation) return { invariant: error.invariant, detail: error.message };
   const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
   return { invariant: "the core does not throw", detail };
 }
 
-/** @returns false if the cluster stopped for good, which `isAtALoss` allows */
+/** @returns false if the cluster stopped for good, which `isStoppedToAvoidLoss` allows */
 function runToEnd(
   world: World,
   clients: readonly Client[],
@@ -114,16 +114,16 @@ function runToEnd(
     return true;
   });
   for (const fault of scenario.faults) {
-    queue.after(suspectAfterMs + fault.atMs, () => strike(world, fault));
+    queue.after(suspectAfterMs + fault.atMs, () => injectFault(world, fault));
   }
   for (const client of clients) client.start();
   runUntil(world, suspectAfterMs + scenario.faultsMs, () => false);
 
   world.calm.now = true;
-  mend(world);
-  const mendedMs = queue.nowMs();
+  healAll(world);
+  const healedMs = queue.nowMs();
   const recovered = recover(world);
-  progress.recovery = (queue.nowMs() - mendedMs) / suspectAfterMs;
+  progress.recovery = (queue.nowMs() - healedMs) / suspectAfterMs;
   if (!recovered) return false;
   if (scenario.minorityStaysAway && tryWithoutMinority(world) && !recover(world)) return false;
 
@@ -144,7 +144,7 @@ function runToEnd(
   return true;
 }
 
-/** @returns false if the cluster stopped for good, which `isAtALoss` allows */
+/** @returns false if the cluster stopped for good, which `isStoppedToAvoidLoss` allows */
 function recover(world: World): boolean {
   const { queue, scenario } = world;
   const { heartbeatMs, blockMs, confirmations } = scenario;
@@ -152,8 +152,8 @@ function recover(world: World): boolean {
     recoveryMax * 10 * heartbeatMs,
     confirmedMax * confirmations * Math.min(blockMs, slowBlockMs),
   );
-  if (runUntil(world, queue.nowMs() + patienceMs, steadyFor(world))) return true;
-  if (isAtALoss(world)) return false;
+  if (runUntil(world, queue.nowMs() + patienceMs, createSteadyCheck(world))) return true;
+  if (isStoppedToAvoidLoss(world)) return false;
   if (clientsOutrunLinks(scenario) && !world.calm.clientsSlowed) {
     world.calm.clientsSlowed = true;
     return recover(world);
@@ -161,8 +161,8 @@ function recover(world: World): boolean {
   throw new Violation("the cluster recovers", describeState(world));
 }
 
-/** Ends all faults. From here on there is one process per site, a working network, and a chain that answers. */
-function mend(world: World): void {
+/** Ends all faults. From here on there is one process per site, a working network, and a chain that responds. */
+function healAll(world: World): void {
   const { chain, network, hosts, routes, refused, scenario, random, trace } = world;
   trace.note(() => "all faults are mended");
   network.heal();
@@ -175,7 +175,7 @@ function mend(world: World): void {
     endpoint.lie = null;
     endpoint.makesUp = false;
   }
-  if (hosts.some(({ purpose }) => purpose === "gone")) breakGlass(world);
+  if (hosts.some(({ purpose }) => purpose === "gone")) endAllProcesses(world);
   for (const host of hosts) {
     host.writeMs = scenario.writeMs;
     host.hearers = null;
@@ -196,20 +196,20 @@ function mend(world: World): void {
  * COLD_START=majority helps only if the operator restarts the remaining members: one that stays normal waits for the
  * one that is gone.
  */
-function breakGlass(world: World): void {
+function endAllProcesses(world: World): void {
   for (const host of world.hosts) for (const one of [...host.processes]) endProcess(world, one);
 }
 
-/** True once the cluster has been well for so long that no earlier request or slow write can still be in progress. */
-function steadyFor(world: World): () => boolean {
+/** True once the cluster has been healthy for so long that no earlier request or slow write can still be in progress. */
+function createSteadyCheck(world: World): () => boolean {
   const { queue, scenario } = world;
   const settledMs = queue.nowMs() + 40 * scenario.heartbeatMs;
-  let wellIn = -1;
+  let healthyMandate = -1;
   let sinceMs = 0;
   return () => {
-    const now = isWell(world) ? world.chain.head().mandate : -1;
-    if (now !== wellIn) sinceMs = queue.nowMs();
-    wellIn = now;
+    const now = isHealthy(world) ? world.chain.head().mandate : -1;
+    if (now !== healthyMandate) sinceMs = queue.nowMs();
+    healthyMandate = now;
     const steadyMs = 2 * scenario.blockMs + 5 * scenario.heartbeatMs;
     return now >= 0 && queue.nowMs() > Math.max(settledMs, sinceMs + steadyMs);
   };
@@ -218,13 +218,14 @@ function steadyFor(world: World): () => boolean {
 function createClients(world: World): readonly Client<CounterInput, number>[] {
   const { scenario, trace } = world;
   const count = Math.max(0, scenario.clientCount - scenario.storeClientCount);
-  const submit = submitTo(world, counterDoor);
-  const said = (input: CounterInput) => (input.kind === "read" ? "a read" : `+${input.by}`);
-  const moment = clockFrom(0);
+  const submit = submitTo(world, counterAdapter);
+  const describeInput = (input: CounterInput) =>
+    input.kind === "read" ? "a read" : `+${input.by}`;
+  const moment = createEventCounter(0);
   return Array.from({ length: count }, (_, client) => {
     const random = world.random.fork(100 + client);
     return createClient<CounterInput, number>({
-      ...surroundingsOf(world),
+      ...createSharedClientOptions(world),
       random,
       moment,
       draw(call) {
@@ -234,14 +235,17 @@ function createClients(world: World): readonly Client<CounterInput, number>[] {
       submit(call) {
         const { operation, site, key } = call;
         trace.note(
-          () => `client${client} asks ${letterAt(site)} for ${said(operation)} ${key ?? ""}`,
+          () =>
+            `client${client} asks ${letterAt(site)} for ${describeInput(operation)} ${key ?? ""}`,
         );
         submit(call);
       },
-      answered(input, answer) {
-        if (answer.kind === "refused") return;
-        const { value, index, term } = answer;
-        trace.note(() => `client${client} is told ${value} at ${index} for ${said(input)}`);
+      answered(input, response) {
+        if (response.kind === "refused") return;
+        const { value, index, term } = response;
+        trace.note(
+          () => `client${client} is told ${value} at ${index} for ${describeInput(input)}`,
+        );
         if (input.kind === "increment") world.oracle.acknowledged(index, term);
       },
     });
@@ -253,7 +257,7 @@ function drawInput(random: Random): CounterInput {
 }
 
 /** Checks invariant 7. */
-function judge(
+function checkHistories(
   world: World,
   counting: readonly Client<CounterInput, number>[],
   store: StoreClients,

@@ -1,14 +1,14 @@
 /** A world without random faults, controlled by hand, for schedules that random seeds rarely hit. */
 
-import { counterDoor, submitTo } from "./clients/gateway.ts";
+import { counterAdapter, submitTo } from "./clients/gateway.ts";
 import { handOver } from "./contract/mandates.ts";
 import { letterAt, memberAt } from "./names.ts";
 import { Violation } from "./oracle/violation.ts";
-import { describeState, isWell } from "./oracle/wellness.ts";
+import { describeState, isHealthy } from "./oracle/wellness.ts";
 import type { Process } from "./process/process.ts";
 import type { Scenario } from "./scenarioType.ts";
 import type { Transaction } from "./world/chain.ts";
-import { copyOf, type Disk } from "./world/disk.ts";
+import { copyDisk, type Disk } from "./world/disk.ts";
 import { endProcess, startProcess } from "./world/machines.ts";
 import { createWorld, mine, runUntil, type World } from "./world/world.ts";
 
@@ -23,14 +23,14 @@ export type Stage = {
   /** Runs until all members are normal and follow the leader that the contract names. */
   untilWell(): void;
   untilActive(process: Process): void;
-  /** Raises the counter at this site. Undefined if no answer comes in time. */
+  /** Raises the counter at this site. Undefined if no response comes in time. */
   increment(site: number, by: number): number | undefined;
   /** A linearizable read at this site. */
   read(site: number): number | undefined;
   /**
    * Reads at each site.
    *
-   * @throws Violation if an answer lacks an acknowledged write, or contains one that nobody made
+   * @throws Violation if a response lacks an acknowledged write, or contains one that nobody made
    */
   expectValue(value: number, sites: readonly number[]): void;
   /** Ends the newest process. */
@@ -81,7 +81,7 @@ export function setStage(
 ): Stage {
   const scenario = { ...calmScenario, memberCount, siteCount: memberCount, ...changes };
   const world = createWorld(scenario, recording, () => true);
-  const stage = stageOf(world);
+  const stage = createStage(world);
   for (const host of world.hosts.slice(0, memberCount)) {
     host.purpose = "serving";
     if (host.rightDisk) startProcess(world, host, host.rightDisk);
@@ -92,32 +92,32 @@ export function setStage(
   return stage;
 }
 
-function stageOf(world: World): Stage {
+function createStage(world: World): Stage {
   const { queue, network, hosts, scenario } = world;
   const { heartbeatMs } = scenario;
-  const hostOf = (site: number) => {
+  const getHost = (site: number) => {
     const host = hosts[site];
     if (host === undefined) throw new Error(`there is no site ${site}`);
     return host;
   };
   const process = (site: number) => {
-    const newest = hostOf(site).processes.at(-1);
+    const newest = getHost(site).processes.at(-1);
     if (newest === undefined) throw new Error(`there is no process of ${letterAt(site)}`);
     return newest;
   };
   const run = (heartbeats: number) =>
     void runUntil(world, queue.nowMs() + heartbeats * heartbeatMs, () => false);
-  const comesAbout = (isDone: () => boolean, heartbeats: number) => {
+  const runUntilDone = (isDone: () => boolean, heartbeats: number) => {
     const untilMs = queue.nowMs() + heartbeats * heartbeatMs;
     while (!isDone()) if (!queue.runNext(untilMs)) return false;
     return true;
   };
   const until: Stage["until"] = (what, isDone, heartbeats = 400) => {
-    if (comesAbout(isDone, heartbeats)) return;
+    if (runUntilDone(isDone, heartbeats)) return;
     throw new Error(`not within ${heartbeats} heartbeats: ${what}; ${describeState(world)}`);
   };
   const untilWell = () => {
-    if (comesAbout(() => isWell(world), 2_000)) return;
+    if (runUntilDone(() => isHealthy(world), 2_000)) return;
     throw new Violation("the cluster recovers", describeState(world));
   };
   const mineOnly = (transaction: Transaction) => {
@@ -131,7 +131,7 @@ function stageOf(world: World): Stage {
     until,
     run,
     mine: mineOnly,
-    ...callsOn(world),
+    ...createStageCalls(world),
     untilWell,
     untilActive: ({ name, replica }) =>
       until(`${name} is active`, () => replica().leadership?.stage === "active"),
@@ -140,13 +140,13 @@ function stageOf(world: World): Stage {
       endProcess(world, process(site));
       return disk;
     },
-    start: (site, disk) => startProcess(world, hostOf(site), disk),
-    clone: (site) => startProcess(world, hostOf(site), copyOf(process(site).disk)),
+    start: (site, disk) => startProcess(world, getHost(site), disk),
+    clone: (site) => startProcess(world, getHost(site), copyDisk(process(site).disk)),
     part(a, b) {
-      const mend = a.flatMap((from) =>
+      const heals = a.flatMap((from) =>
         b.flatMap((to) => [network.cut(from, to), network.cut(to, from)]),
       );
-      return () => mend.forEach((one) => void one());
+      return () => heals.forEach((one) => void one());
     },
     elect(site) {
       const { leader, mandate } = world.chain.head();
@@ -157,7 +157,7 @@ function stageOf(world: World): Stage {
   };
 }
 
-function callsOn(world: World): Pick<Stage, "increment" | "read" | "expectValue"> {
+function createStageCalls(world: World): Pick<Stage, "increment" | "read" | "expectValue"> {
   const read = (site: number) => call(world, site, { kind: "read" });
   return {
     read,
@@ -186,20 +186,20 @@ function call(
   let value: number | undefined;
   calls += 1;
   const key = operation.kind === "read" ? null : `call-${calls}`;
-  const ask = () =>
+  const send = () =>
     submitTo(
       world,
-      counterDoor,
+      counterAdapter,
     )({
       site,
       operation,
       key,
-      reply(answer) {
-        if (answer.kind === "value") value = answer.value;
-        else if (queue.nowMs() < untilMs) queue.after(scenario.heartbeatMs, ask);
+      reply(response) {
+        if (response.kind === "value") value = response.value;
+        else if (queue.nowMs() < untilMs) queue.after(scenario.heartbeatMs, send);
       },
     });
-  ask();
+  send();
   runUntil(world, untilMs, () => value !== undefined);
   return value;
 }

@@ -58,8 +58,8 @@ test("measurements are derived from the image's name, and each can be overridden
   const { image } = parseCommandLine([]);
   expect(image).toEqual(createFakeImage("simulator"));
   const other = parseCommandLine(["--os-image", "dstack-0.5.8"]).image;
-  const given = ["--mrtd", "ab".repeat(48), "--os-image-hash", "cd".repeat(32)];
-  const replaced = parseCommandLine(given).image;
+  const overrideArgs = ["--mrtd", "ab".repeat(48), "--os-image-hash", "cd".repeat(32)];
+  const replaced = parseCommandLine(overrideArgs).image;
 
   for (const part of ["mrtd", "osImageHash", "bootEvents"] as const) {
     expect(other[part]).not.toEqual(image[part]);

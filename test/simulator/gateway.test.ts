@@ -1,4 +1,4 @@
-/** The gateway's five hours pass by a false clock. All sockets are real. */
+/** The gateway's five hours pass on a fake clock. All sockets are real. */
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";

@@ -16,7 +16,10 @@ import {
 } from "../../simulator/src/simulator.ts";
 import { temporaryFolder } from "../support/folders.ts";
 
-export type Running = Simulator & { readonly socket: string; readonly tappdSocket: string };
+export type RunningSimulator = Simulator & {
+  readonly socket: string;
+  readonly tappdSocket: string;
+};
 export type Reply = { readonly status: number; readonly text: string; readonly body: unknown };
 
 export const appId = Buffer.from("00112233445566778899aabbccddeeff00112233", "hex");
@@ -51,7 +54,9 @@ export function settings(overrides: Partial<SimulatorSettings> = {}): SimulatorS
 }
 
 /** Starts a simulator. It is stopped and its folder removed when the test ends. */
-export async function running(overrides: Partial<SimulatorSettings> = {}): Promise<Running> {
+export async function startTestSimulator(
+  overrides: Partial<SimulatorSettings> = {},
+): Promise<RunningSimulator> {
   const socketDir = temporaryFolder();
   const simulator = await startSimulator(
     settings({ socketDir, ...overrides }),
@@ -63,7 +68,7 @@ export async function running(overrides: Partial<SimulatorSettings> = {}): Promi
   return { ...simulator, socket: first.socket, tappdSocket: first.tappdSocket };
 }
 
-/** Makes one JSON call. `text` is the unparsed body of the answer. */
+/** Makes one JSON call. `text` is the unparsed body of the response. */
 export function call(socketPath: string, path: string, body: unknown = {}): Promise<Reply> {
   return send(socketPath, "POST", path, JSON.stringify(body));
 }
@@ -81,7 +86,7 @@ export function send(
       response.on("error", reject);
       response.on("end", () => {
         const text = Buffer.concat(chunks).toString();
-        resolve({ status: response.statusCode ?? 0, text, body: parsed(text) });
+        resolve({ status: response.statusCode ?? 0, text, body: tryParseJson(text) });
       });
     });
     outgoing.on("error", reject);
@@ -119,7 +124,7 @@ export function field(reply: Reply, name: string): string {
   return value;
 }
 
-function parsed(text: string): unknown {
+function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

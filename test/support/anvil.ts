@@ -1,9 +1,9 @@
 /** Starts a development chain for a test file. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { freePort, type Running, startProcess } from "./processes.ts";
+import { freePort, type RunningProcess, startProcess } from "./processes.ts";
 
-export type Anvil = Pick<Running, "pid" | "stop"> & {
+export type Anvil = Pick<RunningProcess, "pid" | "stop"> & {
   readonly url: string;
   readonly port: number;
   /** Rejects with the node's own message. */
@@ -41,9 +41,9 @@ export async function rpc<T>(
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ jsonrpc: "2.0", id: 1, method, params }),
   });
-  const answer = (await response.json()) as { result?: T; error?: { message: string } };
-  if (answer.error !== undefined) throw new Error(`${method}: ${answer.error.message}`);
-  return answer.result as T;
+  const reply = (await response.json()) as { result?: T; error?: { message: string } };
+  if (reply.error !== undefined) throw new Error(`${method}: ${reply.error.message}`);
+  return reply.result as T;
 }
 
 /** Runs the binary itself: killing the npm wrapper would leave it running. */

@@ -13,7 +13,7 @@ const dayMs = 86_400_000;
 
 /** Both are PEM. */
 export type Identity = { readonly cert: string; readonly key: string };
-export type Wanted = {
+export type CertificateOptions = {
   /** Such as `CN=ada`. */
   readonly subject: string;
   /** If true, the certificate is for servers only. Otherwise it is for clients only. */
@@ -23,8 +23,8 @@ export type Wanted = {
 };
 
 export async function createAuthority(name = "CN=operators") {
-  const drawKeys = () => webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
-  const own = await drawKeys();
+  const generateKeys = () => webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
+  const own = await generateKeys();
   const from = { issuer: name, signingKey: own.privateKey, signingAlgorithm: algorithm };
   const notBefore = new Date(Date.now() - 2 * dayMs);
   const root = await X509CertificateGenerator.create({
@@ -37,9 +37,13 @@ export async function createAuthority(name = "CN=operators") {
   });
   return {
     certificate: root.toString("pem"),
-    async issue({ subject, isForServers = false, endsInMs = dayMs }: Wanted): Promise<Identity> {
+    async issue({
+      subject,
+      isForServers = false,
+      endsInMs = dayMs,
+    }: CertificateOptions): Promise<Identity> {
       const usage = isForServers ? ExtendedKeyUsage.serverAuth : ExtendedKeyUsage.clientAuth;
-      const keys = await drawKeys();
+      const keys = await generateKeys();
       const leaf = await X509CertificateGenerator.create({
         ...from,
         subject,

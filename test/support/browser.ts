@@ -23,7 +23,7 @@ type Violation = {
 };
 
 /** The problems that axe-core rates serious or critical, each with its elements. */
-export async function seriousIn(page: Page): Promise<readonly string[]> {
+export async function findAccessibilityViolations(page: Page): Promise<readonly string[]> {
   await page.evaluate(axe);
   const { violations } = await page.evaluate<{ readonly violations: readonly Violation[] }>(
     "axe.run({ resultTypes: ['violations'] })",

@@ -1,4 +1,4 @@
-/** Views of the contract in which the member with token N has the wallet `walletOf(N)` and slot N - 1. */
+/** Views of the contract in which the member with token N has the wallet `walletForToken(N)` and slot N - 1. */
 import { bootKey, type MemberId, mandate, memberId } from "../../node/src/consensus/state/ids.ts";
 import { createRoster } from "../../node/src/consensus/state/roster.ts";
 import type { ChainView, MemberRecord } from "../../node/src/runtime/ports.ts";
@@ -12,17 +12,17 @@ export type ViewOptions = {
   readonly block?: bigint;
 };
 
-export function walletOf(token: number): MemberId {
+export function walletForToken(token: number): MemberId {
   return memberId(`0x${token.toString(16).padStart(40, "0")}`);
 }
 
-export function chainViewOf(options: ViewOptions): ChainView {
+export function createChainView(options: ViewOptions): ChainView {
   const { tokens, mandate: number = 1, leader = 1, block = 100n } = options;
-  const members = tokens.map(recordOf);
+  const members = tokens.map(createMemberRecord);
   return {
     view: {
       mandate: mandate(number),
-      leader: number === 0 ? null : walletOf(leader),
+      leader: number === 0 ? null : walletForToken(leader),
       roster: createRoster(members, sha256Chain),
       genesisSize: 3,
       coldMandate: mandate(0),
@@ -41,11 +41,11 @@ export function chainViewOf(options: ViewOptions): ChainView {
   };
 }
 
-function recordOf(token: number): MemberRecord {
+function createMemberRecord(token: number): MemberRecord {
   return {
     slot: token - 1,
     tokenId: BigInt(token),
-    id: walletOf(token),
+    id: walletForToken(token),
     instanceId: "ab",
     bootKey: bootKey("0b".repeat(32)),
     endpoint: `http://127.0.0.1:${8_080 + token}`,

@@ -33,7 +33,7 @@ export function leaderSeenBy(url: string): Promise<string> {
   }, patienceMs);
 }
 
-/** @throws Error with the problem document's text if the answer is not 200 */
+/** @throws Error with the problem document's text if the status is not 200 */
 export async function increment(
   url: string,
   options: { readonly by?: number; readonly key?: string; readonly timeoutMs?: number } = {},

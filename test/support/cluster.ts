@@ -26,9 +26,9 @@ export function useCluster(
   let running: Cluster | undefined;
   beforeAll(async () => {
     dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-    const asked = typeof options === "function" ? await options(dataDir) : options;
-    const { nodeCount = 3, basePort = await findBasePort(Math.max(nodeCount, 3)) } = asked;
-    running = await startCluster({ dataDir, nodeCount, basePort, ...asked });
+    const requested = typeof options === "function" ? await options(dataDir) : options;
+    const { nodeCount = 3, basePort = await findBasePort(Math.max(nodeCount, 3)) } = requested;
+    running = await startCluster({ dataDir, nodeCount, basePort, ...requested });
   });
   afterAll(async () => {
     await running?.stop();
@@ -42,13 +42,13 @@ export function useCluster(
   });
 }
 
-/** Waits until a node says that it leads. If a replaced leader still says so too, the later term decides. */
+/** Waits until a node reports that it is the leader. If a replaced leader still does so too, the later term decides. */
 export function leaderPosition({ nodes }: Cluster): Promise<number> {
   return vi.waitFor(async () => {
-    const asked = nodes.map(({ url }) =>
+    const requested = nodes.map(({ url }) =>
       getJson<Status>(`${url}/status`, attemptMs).catch(() => null),
     );
-    const terms = (await Promise.all(asked)).map((status) =>
+    const terms = (await Promise.all(requested)).map((status) =>
       status?.role === "leader" ? status.term : -1,
     );
     const term = Math.max(...terms);

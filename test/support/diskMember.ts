@@ -16,7 +16,12 @@ import {
 import { sha256Chain, sha256Tree } from "../../node/src/storage/digest.ts";
 import { toBytes } from "../../node/src/store/bytes.ts";
 import type { Steps } from "../../node/src/store/steps.ts";
-import { appending, membership, openNoting, positionOf } from "../node/storage/sample.ts";
+import {
+  makeAppendWrite,
+  membership,
+  openTestJournal,
+  toPosition,
+} from "../node/storage/sample.ts";
 import { storeOptions } from "./raising.ts";
 
 /** The manifest in test/node/released is sealed with this key. */
@@ -26,7 +31,7 @@ export async function openDiskMember(
   directory: string,
   options: StateMachineOptions = storeOptions,
 ) {
-  const { journal, lines, counted } = await openNoting(directory, { segmentBytesMax: 65_536 });
+  const { journal, lines, counted } = await openTestJournal(directory, { segmentBytesMax: 65_536 });
   const { snapshot, entries } = journal.recovered;
   const files = journal.openStoreFiles({ sealKey, resident: [], fetchValues: async () => {} });
   const machine = createStateMachine({ ...options, values: files.values });
@@ -36,19 +41,19 @@ export async function openDiskMember(
 
   function apply(entry: Entry): void {
     if (entry.body.kind === "command") machine.apply({ ...entry, payload: entry.body.payload });
-    last = positionOf(entry);
+    last = toPosition(entry);
     tree = extend(tree, [entry.hash], sha256Tree);
   }
 
   async function append(entry: Entry): Promise<void> {
-    await journal.write([appending([entry])]);
+    await journal.write([makeAppendWrite([entry])]);
     apply(entry);
   }
 
   if (snapshot !== null) {
     const { at, state } = snapshot;
     const steps = machine.restoreWith({ ...at, state }, (decode) => files.read(snapshot, decode));
-    expect(await takeSteps(steps)).toBe(true);
+    expect(await runSteps(steps)).toBe(true);
     files.noteRestored();
     capturer.restart(snapshot);
   }
@@ -62,9 +67,9 @@ export async function openDiskMember(
     /** Takes an entry that another member has proposed. */
     append,
     async propose(request: Uint8Array): Promise<Entry> {
-      const place = { index: last.index + 1, term: last.term, timeMs: 1_800_000_000_000 };
-      const payload = machine.propose(request, place).payload ?? expect.fail();
-      const entry = makeEntry(place, { kind: "command", payload }, last.hash, sha256Chain);
+      const position = { index: last.index + 1, term: last.term, timeMs: 1_800_000_000_000 };
+      const payload = machine.propose(request, position).payload ?? expect.fail();
+      const entry = makeEntry(position, { kind: "command", payload }, last.hash, sha256Chain);
       await append(entry);
       return entry;
     },
@@ -86,7 +91,7 @@ export function encodePut(key: string, value: string): Uint8Array {
   return encodeRequest({ caller: null, idempotencyKey: null, service: "etcd/txn", command });
 }
 
-export async function takeSteps<Result>(steps: Steps<Result>): Promise<Result> {
+export async function runSteps<Result>(steps: Steps<Result>): Promise<Result> {
   for (;;) {
     const next = steps.next();
     if (next.done === true) return next.value;

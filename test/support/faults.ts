@@ -1,7 +1,7 @@
 import { ClusterError } from "../../node/src/errors.ts";
 
-/** The reason of a rejected promise. For the project's own errors, their fault. */
-export async function faultOf(refused: Promise<unknown>): Promise<unknown> {
+/** Returns the reason of a rejected promise, or the fault if it is one of the project's own errors. */
+export async function catchFault(refused: Promise<unknown>): Promise<unknown> {
   const error = await refused.then(
     () => "accepted",
     (reason: unknown) => reason,

@@ -46,8 +46,8 @@ export async function deployKms(anvil: Anvil): Promise<Kms> {
         advisoryIds: [],
       };
       const data = AbiFunction.encodeData(isAppAllowed, [boot]);
-      const answer = await anvil.rpc<`0x${string}`>("eth_call", [{ to: address, data }, "latest"]);
-      const [isAllowed, reason] = AbiFunction.decodeResult(isAppAllowed, answer);
+      const result = await anvil.rpc<`0x${string}`>("eth_call", [{ to: address, data }, "latest"]);
+      const [isAllowed, reason] = AbiFunction.decodeResult(isAppAllowed, result);
       return isAllowed ? "" : reason;
     },
   };

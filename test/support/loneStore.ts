@@ -53,11 +53,11 @@ export function loneStore(
   return {
     async executeRequest(request) {
       index += 1;
-      const place = { index, term: term(1), timeMs: 1_000 };
-      const asked = encodeRequest({ idempotencyKey: null, ...request });
-      const proposed = machine.propose(asked, place);
+      const position = { index, term: term(1), timeMs: 1_000 };
+      const encoded = encodeRequest({ idempotencyKey: null, ...request });
+      const proposed = machine.propose(encoded, position);
       if (proposed.payload === null) throw new CallError(proposed.fault, "refused");
-      const outcome = machine.apply({ ...place, payload: proposed.payload });
+      const outcome = machine.apply({ ...position, payload: proposed.payload });
       for (const listener of listeners) listener();
       if (outcome?.kind === "applied") return outcome;
       throw new CallError(outcome?.fault ?? { code: "leader.lost" }, "refused");

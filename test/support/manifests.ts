@@ -1,4 +1,4 @@
-/** Looks at the snapshot in a data directory. Its node may be running. */
+/** Reads the snapshot in a data directory. Its node may be running. */
 import { readSnapshot } from "../../node/src/storage/snapshots.ts";
 import { type Manifest, parseManifest } from "../../node/src/storage/storeFiles/manifest.ts";
 

@@ -16,29 +16,29 @@ type Market = Domain & {
   readonly jobBook: string;
 };
 
-const nobody = `0x${"0".repeat(40)}` as const;
+const zeroAddress = `0x${"0".repeat(40)}` as const;
 const create = AbiFunction.fromAbi(jobBookAbi, "createJob");
 const created = AbiEvent.fromAbi(jobBookAbi, "JobCreated");
 
-export type Speak = <Answer = unknown>(
+export type SendSigned = <Result = unknown>(
   key: string,
   route: string,
   body?: object,
-) => Promise<Answer>;
+) => Promise<Result>;
 
 /** @returns `say` signs each call with the given key */
-export function marketAt({ url, rpcUrl, jobBook, ...domain }: Market) {
+export function createMarketClient({ url, rpcUrl, jobBook, ...domain }: Market) {
   let nonce = Date.now();
 
-  async function call<Answer>(route: string, body: object): Promise<Answer> {
+  async function call<Result>(route: string, body: object): Promise<Result> {
     const [method = "", path = ""] = route.split(" ");
     const headers = { "content-type": "application/json" };
     const response = await fetch(url + path, { method, headers, body: JSON.stringify(body) });
     if (!response.ok) throw new Error(`${route}: ${response.status} ${await response.text()}`);
-    return (await response.json()) as Answer;
+    return (await response.json()) as Result;
   }
 
-  const say: Speak = (key, route, body = {}) => {
+  const say: SendSigned = (key, route, body = {}) => {
     nonce += 1;
     return call(route, signCall(key, domain, { route, body, nonce }));
   };
@@ -63,8 +63,8 @@ export function marketAt({ url, rpcUrl, jobBook, ...domain }: Market) {
       reward: bigint,
     ): Promise<string> {
       const spec = {
-        token: nobody,
-        provider: nobody,
+        token: zeroAddress,
+        provider: zeroAddress,
         reward,
         deadline: BigInt(description.deadline),
         reviewSeconds: 3_600,
@@ -76,8 +76,8 @@ export function marketAt({ url, rpcUrl, jobBook, ...domain }: Market) {
       await rpc(rpcUrl, "anvil_setBalance", [from, Hex.fromNumber(2n * reward + 10n ** 18n)]);
       await rpc(rpcUrl, "anvil_impersonateAccount", [from]);
       const data = AbiFunction.encodeData(create, [spec]);
-      const asked = [{ from, to: jobBook, data, value: Hex.fromNumber(reward) }];
-      const hash = await rpc<string>(rpcUrl, "eth_sendTransaction", asked);
+      const params = [{ from, to: jobBook, data, value: Hex.fromNumber(reward) }];
+      const hash = await rpc<string>(rpcUrl, "eth_sendTransaction", params);
       // Mine another block on top, so that members confirm the transaction.
       await rpc(rpcUrl, "anvil_mine", ["0x2"]);
       type Receipt = { readonly logs: readonly { readonly topics: readonly string[] }[] };

@@ -18,7 +18,7 @@ export type MemoryDisk = {
   sync(calls?: number): void;
   /**
    * The process ends. Writes that are not durable are lost, except for the oldest `kept`: those had reached the disk,
-   * but nobody was told. Pending calls never settle.
+   * but were not acknowledged. Pending calls never settle.
    */
   crash(kept?: number): void;
   /** A second disk with what is durable now, to be used later as an old disk or as a clone's. */
@@ -107,12 +107,12 @@ function apply(durable: Durable, write: Write): void {
     }
     case "snapshot": {
       const { at } = write.snapshot;
-      durable.snapshot = believable(write.snapshot);
+      durable.snapshot = validateSnapshot(write.snapshot);
       durable.entries = durable.entries.filter(({ index }) => index > at.index);
       return;
     }
     case "install":
-      durable.snapshot = believable(write.snapshot);
+      durable.snapshot = validateSnapshot(write.snapshot);
       durable.entries = [];
       return;
     case "clear-damage":
@@ -122,7 +122,7 @@ function apply(durable: Durable, write: Write): void {
   }
 }
 
-function believable(snapshot: Snapshot): Snapshot {
+function validateSnapshot(snapshot: Snapshot): Snapshot {
   const { at, tree } = snapshot;
   assert(covers(tree, at.index), `a snapshot at ${at.index} with the tree of ${tree.size} entries`);
   return snapshot;

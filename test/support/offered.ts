@@ -1,8 +1,8 @@
 /**
- * What the releases d805584 and e48c7c7e offer to programs. Names are separated by spaces.
+ * The public interface of the releases d805584 and e48c7c7e. Names are separated by spaces.
  *
- * Nothing may be taken out here: programs that were written for a release go on with later ones. Add a release's new
- * names when it is made.
+ * Nothing may be removed here: programs that were written for one release must keep working with later ones. Add a
+ * release's new names when it is made.
  */
 export const scripts =
   "bench chaos check compose-hash contracts:abi contracts:build contracts:coverage contracts:test demo fault format join leave lint prepare release sim simulator soak start stop test test:cluster test:containers test:fuzz test:simulation test:unit types verify verify-receipt";
@@ -299,7 +299,7 @@ export const routes = {
   "GET /api/p2p/stats": "",
 } as const;
 
-export const answers = {
+export const responseFields = {
   "GET /status":
     "anchor appliedIndex chain.ageMs chain.block chain.contract chain.id checkpoint.beginning checkpoint.index commitIndex lagEntries lastIndex leader.endpoint leader.mandate leader.slot leader.wallet mandate members node.bootKey node.endpoint node.instanceId node.slot node.version node.wallet quorum role term uptimeMs",
   "GET /counter": "ageMs consistency index term value",

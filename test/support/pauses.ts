@@ -3,8 +3,11 @@ import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
 import { afterEach, beforeEach, expect, onTestFinished, vi } from "vitest";
 
-/** Holds for each test of the file that calls this. @returns the lengths of the pauses in this test, in ms */
-export function skippingPauses(): () => readonly (number | undefined)[] {
+/**
+ * Applies to each test of the file that calls this.
+ * @returns the lengths of the pauses in this test, in ms
+ */
+export function skipPauses(): () => readonly (number | undefined)[] {
   let lengths: (number | undefined)[] = [];
   beforeEach(() => {
     lengths = [];

@@ -4,7 +4,7 @@ import { chownSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "pg";
-import { type Running, startProcess } from "./processes.ts";
+import { type RunningProcess, startProcess } from "./processes.ts";
 
 const superuser = "postgres";
 const packages = "/usr/lib/postgresql";
@@ -27,8 +27,8 @@ export function findPostgres(): Postgres | string {
   if (newest === undefined) return `PostgreSQL is not installed: expected it in ${packages}`;
   const binDir = join(packages, newest, "bin");
   try {
-    const idOf = (kind: string) => Number(execFileSync("id", [kind, superuser]));
-    const user = process.getuid?.() === 0 ? { uid: idOf("-u"), gid: idOf("-g") } : {};
+    const readId = (kind: string) => Number(execFileSync("id", [kind, superuser]));
+    const user = process.getuid?.() === 0 ? { uid: readId("-u"), gid: readId("-g") } : {};
     execFileSync(join(binDir, "postgres"), ["--version"], { ...user, stdio: "ignore" });
     return { binDir, user };
   } catch {
@@ -49,7 +49,7 @@ export type Server = {
 export function createServer({ binDir, user }: Postgres, port: number): Server {
   const password = "hunter2";
   const url = `postgres://${superuser}:${password}@127.0.0.1:${port}/${superuser}`;
-  let running: Running | null = null;
+  let running: RunningProcess | null = null;
   let folder = "";
   return {
     url,

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 
-export type Running = {
+export type RunningProcess = {
   readonly pid: number;
   /** The line of standard output that showed that the process was ready. */
   readonly readyLine: string;
@@ -30,7 +30,7 @@ export async function startProcess(options: {
   readonly env?: NodeJS.ProcessEnv;
   /** By default the user who runs the test. */
   readonly user?: { readonly uid?: number; readonly gid?: number };
-}): Promise<Running> {
+}): Promise<RunningProcess> {
   const { command, args, ready, env = {}, user = {} } = options;
   const child = spawn(command, args, {
     stdio: ["ignore", "pipe", "pipe"],

@@ -22,30 +22,30 @@ export const storeOptions = {
 };
 
 /** The payload of a command that was not refused. */
-export function payloadOf(proposed: Proposed): Uint8Array {
+export function requirePayload(proposed: Proposed): Uint8Array {
   if (proposed.payload === null) throw new Error(`not denied, but: ${proposed.fault.code}`);
   return proposed.payload;
 }
 
-export type Raise = (
+export type ProposeIncrement = (
   by: number,
   key?: string | null,
 ) => { readonly kind: "command"; readonly payload: Uint8Array };
 
 /** A separate leader whose counter begins at 0. Its entries follow one another. */
-export function raising(firstIndex = 1, inTerm: Term = term(1)): Raise {
+export function createIncrementProposer(firstIndex = 1, inTerm: Term = term(1)): ProposeIncrement {
   const leader = createStateMachine(storeOptions);
   let index = firstIndex - 1;
   return (by, key = null) => {
     index += 1;
-    const place = { index, term: inTerm, timeMs: 1_000 };
-    const payload = payloadOf(leader.propose(encodeIncrement(by, key), place));
+    const entryPosition = { index, term: inTerm, timeMs: 1_000 };
+    const payload = requirePayload(leader.propose(encodeIncrement(by, key), entryPosition));
     return { kind: "command", payload };
   };
 }
 
 /** The first entries of a log: puts of a million bytes each. */
-export function largePuts(count: number): readonly ReturnType<Raise>[] {
+export function largePuts(count: number): readonly ReturnType<ProposeIncrement>[] {
   const leader = createStateMachine(storeOptions);
   return Array.from({ length: count }, (_, position) => {
     const put = create(putRequest, {
@@ -54,8 +54,11 @@ export function largePuts(count: number): readonly ReturnType<Raise>[] {
     });
     const command = wrapPut(Buffer.from(encode(putRequest, put)).toString("latin1"));
     const request = { caller: null, idempotencyKey: null, service: "etcd/txn", command };
-    const place = { index: position + 1, term: term(1), timeMs: 1_000 };
-    return { kind: "command", payload: payloadOf(leader.propose(encodeRequest(request), place)) };
+    const entryPosition = { index: position + 1, term: term(1), timeMs: 1_000 };
+    return {
+      kind: "command",
+      payload: requirePayload(leader.propose(encodeRequest(request), entryPosition)),
+    };
   });
 }
 
@@ -63,7 +66,7 @@ const first = { index: 1, term: term(1), timeMs: 1_000 };
 /** The first entry of a log whose checkpoints are known to hold today's state hash. */
 export const versionRaised = {
   kind: "command",
-  payload: payloadOf(
+  payload: requirePayload(
     createStateMachine(storeOptions).propose(encodeRaiseVersion(stateHashVersion), first),
   ),
 } as const;

@@ -10,13 +10,13 @@ export type RpcProxy = {
   readonly url: string;
   readonly calls: readonly RpcCall[];
   /** Applies to all calls from now on. */
-  tamper(how: Tamper): void;
+  tamper(currentTamper: Tamper): void;
   stop(): Promise<void>;
 };
 
 export async function startRpcProxy(upstream: string): Promise<RpcProxy> {
   const calls: RpcCall[] = [];
-  let how: Tamper = (_, answer) => answer();
+  let currentTamper: Tamper = (_, upstreamResponse) => upstreamResponse();
   const server: Server = createServer((request, response) => {
     let body = "";
     request.on("data", (chunk: Buffer) => {
@@ -25,8 +25,8 @@ export async function startRpcProxy(upstream: string): Promise<RpcProxy> {
     request.on("end", () => {
       const call = JSON.parse(body) as RpcCall;
       calls.push(call);
-      how(call, () => passOn(upstream, body)).then(
-        (answer) => reply(response, answer),
+      currentTamper(call, () => forward(upstream, body)).then(
+        (upstreamResponse) => reply(response, upstreamResponse),
         () => response.destroy(),
       );
     });
@@ -39,7 +39,7 @@ export async function startRpcProxy(upstream: string): Promise<RpcProxy> {
     url: `http://127.0.0.1:${port}`,
     calls,
     tamper(changed) {
-      how = changed;
+      currentTamper = changed;
     },
     async stop() {
       server.closeAllConnections();
@@ -49,11 +49,11 @@ export async function startRpcProxy(upstream: string): Promise<RpcProxy> {
   };
 }
 
-async function passOn(upstream: string, body: string): Promise<string> {
+async function forward(upstream: string, body: string): Promise<string> {
   const headers = { "content-type": "application/json" };
   return await (await fetch(upstream, { method: "POST", headers, body })).text();
 }
 
-function reply(response: ServerResponse, answer: string | null): void {
-  if (answer !== null) response.writeHead(200).end(answer);
+function reply(response: ServerResponse, upstreamResponse: string | null): void {
+  if (upstreamResponse !== null) response.writeHead(200).end(upstreamResponse);
 }

@@ -8,10 +8,10 @@ import fc from "fast-check";
 export const seed = readWholeNumber("FUZZ_SEED", Math.floor(Math.random() * 2 ** 31));
 fc.configureGlobal({ seed });
 
-export function readWholeNumber(name: string, otherwise: number): number {
-  const given = process.env[name];
-  if (given === undefined || given === "") return otherwise;
-  const value = Number(given);
+export function readWholeNumber(name: string, fallback: number): number {
+  const text = process.env[name];
+  if (text === undefined || text === "") return fallback;
+  const value = Number(text);
   if (Number.isSafeInteger(value) && value >= 1) return value;
-  throw new Error(`${name}: expected a whole number from 1, got ${JSON.stringify(given)}`);
+  throw new Error(`${name}: expected a whole number from 1, got ${JSON.stringify(text)}`);
 }

@@ -21,7 +21,7 @@ import { createRoster, type Roster } from "../../node/src/consensus/state/roster
 import type { Wallet } from "../../node/src/runtime/attestation.ts";
 import { sha256Chain, sha256Tree } from "../../node/src/storage/digest.ts";
 import { createWallet } from "../../node/src/tee/own/wallet.ts";
-import { setupOf, viewOf } from "../node/consensus/support.ts";
+import { makeSetup, makeView } from "../node/consensus/support.ts";
 import { plainRoot, sha256 } from "./plainTree.ts";
 
 export const cluster = {
@@ -34,21 +34,24 @@ export const genesis = hash("be".repeat(32));
 export const recoverCheckpointSigner = createCheckpointSignerRecoverer(cluster);
 
 /** The wallet of the member in this slot. */
-export function walletIn(slot: number): Wallet {
+export function walletForSlot(slot: number): Wallet {
   return createWallet(Buffer.from(sha256(Buffer.from(`wallet ${slot}`)), "hex"));
 }
 
-export function rosterIn(slots: readonly number[]): Roster {
+export function rosterForSlots(slots: readonly number[]): Roster {
   const members = slots.map((slot) => ({
     slot,
-    id: walletIn(slot).address,
+    id: walletForSlot(slot).address,
     bootKey: bootKey(String(slot % 10).repeat(64)),
   }));
   return createRoster(members, sha256Chain);
 }
 
 /** Entries 1 to `size`. They are commands, except where `bodies` gives another body. */
-export function logOf(size: number, bodies: Readonly<Record<number, Body>> = {}): readonly Entry[] {
+export function createEntries(
+  size: number,
+  bodies: Readonly<Record<number, Body>> = {},
+): readonly Entry[] {
   const entries: Entry[] = [];
   for (let index = 1; index <= size; index += 1) {
     const body = bodies[index] ?? { kind: "command", payload: Buffer.from(`command ${index}`) };
@@ -58,29 +61,29 @@ export function logOf(size: number, bodies: Readonly<Record<number, Body>> = {})
   return entries;
 }
 
-export function checkpointOf(
+export function createCheckpoint(
   entries: readonly Entry[],
   index: number,
   beginning = genesis,
 ): Checkpoint {
-  const logRoot = plainRoot(hashesOf(entries.slice(0, index)));
+  const logRoot = plainRoot(listHashes(entries.slice(0, index)));
   return { beginning, index, logRoot, stateHash: hash("ab".repeat(32)) };
 }
 
-export async function certificateBy(
+export async function signCertificate(
   slots: readonly number[],
   checkpoint: Checkpoint,
   contractVersion = 2,
 ): Promise<Certificate> {
   const contract = { ...cluster, contractVersion };
   const signatures = slots.map(async (slot) => ({
-    member: walletIn(slot).address,
-    signature: await createCheckpointSigner(contract, walletIn(slot))(checkpoint),
+    member: walletForSlot(slot).address,
+    signature: await createCheckpointSigner(contract, walletForSlot(slot))(checkpoint),
   }));
   return { checkpoint, signatures: await Promise.all(signatures) };
 }
 
-export type Circumstances = {
+export type ReplicaOptions = {
   readonly entries: readonly Entry[];
   readonly certificate: Certificate | null;
   readonly roster: Roster;
@@ -91,24 +94,24 @@ export type Circumstances = {
   readonly view?: Partial<ContractView>;
 };
 
-export function replicaIn(circumstances: Circumstances): Replica {
-  const { entries, certificate, roster, before = 0, view = {} } = circumstances;
+export function createTestReplica(options: ReplicaOptions): Replica {
+  const { entries, certificate, roster, before = 0, view = {} } = options;
   const [leader] = roster.members;
   if (leader === undefined) throw new Error("a roster has a member");
   const self = { member: leader.id, bootKey: leader.bootKey };
-  const setup = { ...setupOf(self), treeHash: sha256Tree };
+  const setup = { ...makeSetup(self), treeHash: sha256Tree };
   const fresh = boot(setup, { promised: null, snapshot: null, entries: [] }, 0);
   const base = before === 0 ? origin : positionAt(append(logAfter(origin), entries), before);
   if (base === null) throw new Error(`there is no entry ${before}`);
   return {
     ...fresh,
     log: append(logAfter(base), entries.slice(before)),
-    trees: [extend(emptyFrontier, hashesOf(entries.slice(0, before)), sha256Tree)],
-    commitIndex: circumstances.commitIndex ?? entries.length,
-    view: { ...viewOf(roster, 2, self), beginnings: [genesis], ...view },
+    trees: [extend(emptyFrontier, listHashes(entries.slice(0, before)), sha256Tree)],
+    commitIndex: options.commitIndex ?? entries.length,
+    view: { ...makeView(roster, 2, self), beginnings: [genesis], ...view },
     certification: { ...fresh.certification, certificate },
   };
 }
 
-export const hashesOf = (entries: readonly Entry[]): Hash[] => entries.map((entry) => entry.hash);
-export const addressIn = (slot: number): MemberId => walletIn(slot).address;
+export const listHashes = (entries: readonly Entry[]): Hash[] => entries.map((entry) => entry.hash);
+export const addressForSlot = (slot: number): MemberId => walletForSlot(slot).address;

@@ -23,9 +23,11 @@ afterAll(() => arena?.stop(), 60_000);
 
 test("a peer without a boot key's certificate is rejected", () => door.withoutBootKey(arena));
 
-test("a flood of messages before the hello is rejected", () => strangers.wordsBeforeHello(arena));
+test("a flood of messages before the hello is rejected", () =>
+  strangers.messagesBeforeHello(arena));
 
-test("members survive thousands of silent or half-open connections", () => strangers.crowd(arena));
+test("members survive thousands of silent or half-open connections", () =>
+  strangers.connectionFlood(arena));
 
 test("a genuine quote replayed with another boot key is rejected", () => door.replayedQuote(arena));
 
@@ -44,7 +46,7 @@ test("a genuine boot with a member's wallet but another boot key does not count"
   wire.anotherBootKey(arena));
 
 test("a man in the middle cannot impersonate both ends of a peer connection", () =>
-  wire.posingInTheMiddle(arena));
+  wire.manInTheMiddle(arena));
 
 test("a man in the middle cannot change bits on a peer connection undetected", () =>
   wire.changingBits(arena));
@@ -53,13 +55,13 @@ test("a registration cannot be stolen by front-running it with a higher fee", ()
   nodes.copiedRegistration(arena));
 
 test("a pending node cannot send members' messages: appends, promises, votes, vouchers", () =>
-  pending.sayingWhatMembersSay(arena));
+  pending.forgedMemberMessages(arena));
 
 test("a pending node gains nothing by replaying members' messages", () =>
-  pending.sayingAgainWhatWasHeard(arena));
+  pending.replayedMemberMessages(arena));
 
 test("a pending node cannot block receipts by vouching for checkpoints far ahead", () =>
-  pending.checkpointsWithoutEnd(arena));
+  pending.farFutureCheckpoints(arena));
 
 test("members survive a pending node's command that fills a frame", () =>
   pending.commandThatFillsAFrame(arena));
@@ -71,13 +73,13 @@ test("a pending node gains nothing by registering the leader's address", () =>
   pending.addressOfAnother(arena));
 
 test("the cluster survives a leader whose host makes it reject every other member", () =>
-  hosts.leaderToldToRefuseAll(arena));
+  hosts.leaderRejectsAllPeers(arena));
 
 test("members survive a PCCS that hangs, returns garbage, or streams forever", () =>
-  hosts.uselessPccs(arena));
+  hosts.brokenPccs(arena));
 
 test("members survive an RPC endpoint whose responses take seconds to parse", () =>
-  hosts.chainOfBrackets(arena));
+  hosts.slowToParseRpcResponses(arena));
 
 test("another instance of the app cannot impersonate a member that has its own wallet", () =>
   anotherInstance(arena));

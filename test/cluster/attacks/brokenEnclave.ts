@@ -9,13 +9,16 @@ import { serves } from "../../../scripts/local/node.ts";
 import { getJson } from "../../support/clients.ts";
 import { freePort } from "../../support/processes.ts";
 import type { Arena } from "./kit/arena.ts";
-import { enclaveAt, turnedAway } from "./kit/attacker.ts";
-import { machine, sameApp } from "./kit/machines.ts";
+import { expectRejected, openEnclaveAt } from "./kit/attacker.ts";
+import { sameAppArgs, startMachine } from "./kit/machines.ts";
 import { patience } from "./kit/patience.ts";
 
 /** A node as in a dstack CVM: only the node itself can derive its wallet. */
 async function ownWalletNode(arena: Arena) {
-  const { sockets, instanceIds } = await machine({ names: ["node8"], args: sameApp(arena) });
+  const { sockets, instanceIds } = await startMachine({
+    names: ["node8"],
+    args: sameAppArgs(arena),
+  });
   const [http, peer] = [await freePort(), await freePort()];
   const url = `http://127.0.0.1:${http}`;
   const { logDir, log } = arena.cluster.layout;
@@ -31,8 +34,8 @@ async function ownWalletNode(arena: Arena) {
     WALLET_SECRET: join(logDir, "own-wallet"),
   };
   const start = () => run({ ...command, env, logFile: log("own") });
-  type Own = { readonly waitingFor?: string; readonly node: { readonly wallet: string } };
-  const status = () => getJson<Own>(`${url}/status`).catch(() => null);
+  type NodeStatus = { readonly waitingFor?: string; readonly node: { readonly wallet: string } };
+  const status = () => getJson<NodeStatus>(`${url}/status`).catch(() => null);
   return { url, start, status, instanceId: instanceIds[0] ?? "" };
 }
 
@@ -59,17 +62,21 @@ export async function anotherInstance(arena: Arena): Promise<void> {
 
   const agent = arena.agentOf(0);
   const { path, purpose } = getWalletDerivation(member.instanceId, null);
-  const answer = await createGuestAgent(agent).key(path, purpose);
-  const { proof: keyProof } = proveKey(answer, purpose, arena.cluster.deployment.appId);
-  const taken = { ...(await enclaveAt(agent)), wallet: createWallet(answer.key), keyProof };
+  const keyResponse = await createGuestAgent(agent).key(path, purpose);
+  const { proof: keyProof } = proveKey(keyResponse, purpose, arena.cluster.deployment.appId);
+  const stolen = {
+    ...(await openEnclaveAt(agent)),
+    wallet: createWallet(keyResponse.key),
+    keyProof,
+  };
   const witness = await arena.witness(1);
-  await turnedAway(arena.greet(1, await arena.bootOf(taken)));
+  await expectRejected(arena.greet(1, await arena.bootOf(stolen)));
   // Checks the counter, because the number of log lines is limited, and others may just have been refused for the
   // same reason.
-  const strangers = () => witness.counted("peer_rejected_total", 'reason="not-a-member"');
-  await expect.poll(strangers, patience).toBeGreaterThan(0);
-  const posing = { ...taken, wallet: { ...taken.wallet, address: wallet as never } };
-  await turnedAway(arena.greet(1, await arena.bootOf(posing)));
+  const countRejections = () => witness.counted("peer_rejected_total", 'reason="not-a-member"');
+  await expect.poll(countRejections, patience).toBeGreaterThan(0);
+  const impersonator = { ...stolen, wallet: { ...stolen.wallet, address: wallet as never } };
+  await expectRejected(arena.greet(1, await arena.bootOf(impersonator)));
   await witness.rejected({ reason: "proof", check: "quote.walletMismatch" });
 
   await chain.ask("anvil_setBalance", wallet, "0x8ac7230489e80000");

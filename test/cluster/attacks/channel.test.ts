@@ -21,18 +21,18 @@ import { patience } from "./kit/patience.ts";
 
 const basePort = await findBasePort(3);
 const third = { host: "127.0.0.1", port: basePort + 2 };
-const allOfThem = Number.POSITIVE_INFINITY;
-const hostsOwn = await createTlsIdentity(third.host);
-const between = await startClientProxy(third.port, hostsOwn);
-afterAll(() => between.stop());
+const allConnections = Number.POSITIVE_INFINITY;
+const hostIdentity = await createTlsIdentity(third.host);
+const proxy = await startClientProxy(third.port, hostIdentity);
+afterAll(() => proxy.stop());
 const cluster = useCluster({
   basePort,
   tls: true,
   nodeEnvironment: { CHECKPOINT_MS: "500" },
   adaptNode: (number, command) =>
-    number === 3 ? { ...command, env: { ...command.env, ENDPOINT: between.url } } : command,
+    number === 3 ? { ...command, env: { ...command.env, ENDPOINT: proxy.url } } : command,
 });
-beforeEach(() => between.behave({ relayed: allOfThem, change: (answer) => answer }));
+beforeEach(() => proxy.behave({ relayed: allConnections, change: (answer) => answer }));
 
 async function verify(): Promise<Document> {
   const { code, output } = await run(
@@ -46,30 +46,31 @@ async function verify(): Promise<Document> {
   expect(code).toBe(document.verified ? 0 : 1);
   return document;
 }
-const behindHost = ({ members }: Document): Member =>
-  members.find(({ endpoint }) => endpoint === between.url) ?? expect.unreachable();
+const findProxiedMember = ({ members }: Document): Member =>
+  members.find(({ endpoint }) => endpoint === proxy.url) ?? expect.unreachable();
 
 /** The pin that `dstack-cluster verify` gives clients of the third member. */
-const pinned = async (): Promise<string> => behindHost(await verify()).pin ?? expect.unreachable();
+const fetchPin = async (): Promise<string> =>
+  findProxiedMember(await verify()).pin ?? expect.unreachable();
 
 /** Like a client that pins: sends nothing before it has checked the server's key. */
 async function increment(pin: string): Promise<string> {
-  const port = Number(new URL(between.url).port);
+  const port = Number(new URL(proxy.url).port);
   const socket = connect({ port, host: third.host, rejectUnauthorized: false });
   await once(socket, "secureConnect");
   const key = socket.getPeerX509Certificate()?.publicKey ?? expect.unreachable();
-  const shown = formatPin(hash("sha256", key.export({ type: "spki", format: "der" })));
-  if (shown !== pin) {
+  const actualPin = formatPin(hash("sha256", key.export({ type: "spki", format: "der" })));
+  if (actualPin !== pin) {
     socket.destroy();
-    throw new Error(`${shown} is not the pinned key`);
+    throw new Error(`${actualPin} is not the pinned key`);
   }
   socket.write("POST /increment HTTP/1.1\r\nhost: node\r\nconnection: close\r\n\r\n");
   return await text(socket);
 }
 
 async function counter(url = `https://${third.host}:${third.port}`): Promise<number> {
-  const answer = await get(`${url}/counter?consistency=linearizable`, patienceMs);
-  return (JSON.parse(answer.text) as { readonly value: number }).value;
+  const response = await get(`${url}/counter?consistency=linearizable`, patienceMs);
+  return (JSON.parse(response.text) as { readonly value: number }).value;
 }
 
 test("members verify and pins hold behind a host that only forwards bytes", async () => {
@@ -77,24 +78,24 @@ test("members verify and pins hold behind a host that only forwards bytes", asyn
   expect(document.verified).toBe(true);
   const pins = new Set(document.members.map(({ pin }) => pin));
   expect([...pins]).toEqual(Array(3).fill(expect.stringMatching(/^sha256\/\/[\w+/]{43}=$/)));
-  expect(await increment(await pinned())).toMatch(/^HTTP\/1.1 200 .*"value":\d+/s);
+  expect(await increment(await fetchPin())).toMatch(/^HTTP\/1.1 200 .*"value":\d+/s);
 });
 
 test("a host that terminates TLS can fool an unpinned client, and verify detects it", async () => {
-  const pin = await pinned();
+  const pin = await fetchPin();
   const value = await counter();
   const change = (answer: string) => answer.replace(/"value":\d+/, '"value":666');
-  between.behave({ relayed: 0, change });
-  expect(await counter(between.url)).toBe(666);
+  proxy.behave({ relayed: 0, change });
+  expect(await counter(proxy.url)).toBe(666);
 
   const document = await verify();
   expect(document.verified).toBe(false);
   for (const member of document.members) {
     const failures = member.findings.filter(({ result }) => result === "failed");
-    if (member.endpoint !== between.url) expect(failures).toEqual([]);
+    if (member.endpoint !== proxy.url) expect(failures).toEqual([]);
     else {
       expect(failures).toMatchObject([{ check: "TLS key", expected: pin }]);
-      expect(failures[0]?.actual).toContain(formatPin(hostsOwn.tlsKey));
+      expect(failures[0]?.actual).toContain(formatPin(hostIdentity.tlsKey));
       expect(member.pin).toBeNull();
     }
   }
@@ -102,28 +103,28 @@ test("a host that terminates TLS can fool an unpinned client, and verify detects
 });
 
 test("a host that forwards the first responses and then terminates TLS is detected", async () => {
-  const pin = await pinned();
-  between.behave({ relayed: 2, change: (answer) => answer });
-  const { findings } = behindHost(await verify());
+  const pin = await fetchPin();
+  proxy.behave({ relayed: 2, change: (answer) => answer });
+  const { findings } = findProxiedMember(await verify());
   const failures = findings.filter(({ result }) => result === "failed");
   expect(failures).toMatchObject([{ check: "TLS key", expected: pin }]);
 });
 
 test("a pinning client sends nothing to a host that terminates TLS", async () => {
-  const pin = await pinned();
+  const pin = await fetchPin();
   const value = await counter();
-  between.behave({ relayed: 0, change: (answer) => answer });
-  const heard = between.read.length;
+  proxy.behave({ relayed: 0, change: (answer) => answer });
+  const readCount = proxy.read.length;
   await expect(increment(pin)).rejects.toThrow(
-    `${formatPin(hostsOwn.tlsKey)} is not the pinned key`,
+    `${formatPin(hostIdentity.tlsKey)} is not the pinned key`,
   );
-  expect(between.read).toHaveLength(heard);
+  expect(proxy.read).toHaveLength(readCount);
   expect(await counter()).toBe(value);
 });
 
 test("a recorded request cannot be replayed", async () => {
-  expect(await increment(await pinned())).toMatch(/^HTTP\/1.1 200 /);
-  const recording = between.recorded().at(-1) ?? expect.unreachable();
+  expect(await increment(await fetchPin())).toMatch(/^HTTP\/1.1 200 /);
+  const recording = proxy.recorded().at(-1) ?? expect.unreachable();
   const value = await counter();
   const refused = async (): Promise<number> => {
     const { text: metrics } = await get(`https://${third.host}:${third.port}/metrics`, patienceMs);
@@ -148,7 +149,7 @@ test("`connect` bypasses a host that terminates TLS, even after members get new 
   const tunnel = spawn(process.execPath, [program, "connect", ...options]);
   onTestFinished(() => void tunnel.kill());
   await once(tunnel.stdout, "data");
-  between.behave({ relayed: 0, change: () => "a lie" });
+  proxy.behave({ relayed: 0, change: () => "a lie" });
   // Enough calls to reach each member, including the one behind that host.
   const incrementAll = async () => {
     for (let at = 0; at < 3; at += 1) await incrementAt(`http://${third.host}:${port}`);
@@ -158,5 +159,5 @@ test("`connect` bypasses a host that terminates TLS, even after members get new 
   await cluster.restart(0);
   await cluster.waitUntilServing(90_000);
   await incrementAll();
-  expect(between.read.filter((request) => request.startsWith("POST"))).toEqual([]);
+  expect(proxy.read.filter((request) => request.startsWith("POST"))).toEqual([]);
 });

@@ -6,9 +6,9 @@ import { text } from "node:stream/consumers";
 import type { TlsIdentity } from "../../../node/src/transport/identity.ts";
 
 export type Behaviour = {
-  /** The first connections, as many as this, are relayed unchanged. TLS is terminated on the later ones. */
+  /** How many connections are relayed unchanged. TLS is terminated on later ones. */
   readonly relayed: number;
-  /** Changes the node's answers where TLS is terminated. */
+  /** Changes the node's responses where TLS is terminated. */
   readonly change: (answer: string) => string;
 };
 
@@ -29,7 +29,7 @@ export async function startClientProxy(port: number, identity: TlsIdentity): Pro
   const recordings: Buffer[][] = [];
   const read: string[] = [];
   let behaviour: Behaviour = { relayed: Number.POSITIVE_INFINITY, change: (answer) => answer };
-  let met = 0;
+  let connectionCount = 0;
 
   const impostor = createHttps(
     {
@@ -39,11 +39,11 @@ export async function startClientProxy(port: number, identity: TlsIdentity): Pro
     async (incoming, response) => {
       const { method, url: path } = incoming;
       read.push(`${method} ${path}`);
-      const place = { host: "127.0.0.1", port, method, path, rejectUnauthorized: false };
-      const asked = requestHttps({ ...place, agent: false });
-      asked.end(await text(incoming));
+      const target = { host: "127.0.0.1", port, method, path, rejectUnauthorized: false };
+      const upstream = requestHttps({ ...target, agent: false });
+      upstream.end(await text(incoming));
       try {
-        const [answer] = await once(asked, "response");
+        const [answer] = await once(upstream, "response");
         response.writeHead(answer.statusCode).end(behaviour.change(await text(answer)));
       } catch {
         // The node is down, and clients may still ask for it.
@@ -52,21 +52,21 @@ export async function startClientProxy(port: number, identity: TlsIdentity): Pro
     },
   );
 
-  const keep = (socket: Socket): Socket => {
+  const track = (socket: Socket): Socket => {
     sockets.add(socket);
     return socket.on("error", () => undefined).on("close", () => sockets.delete(socket));
   };
   const server = createServer((client) => {
-    keep(client);
-    met += 1;
-    if (met > behaviour.relayed) {
+    track(client);
+    connectionCount += 1;
+    if (connectionCount > behaviour.relayed) {
       impostor.emit("connection", client);
       return;
     }
     const recording: Buffer[] = [];
     recordings.push(recording);
     client.on("data", (bytes: Buffer) => recording.push(bytes));
-    client.pipe(keep(connect(port, "127.0.0.1"))).pipe(client);
+    client.pipe(track(connect(port, "127.0.0.1"))).pipe(client);
   });
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -74,7 +74,7 @@ export async function startClientProxy(port: number, identity: TlsIdentity): Pro
     url: `https://127.0.0.1:${(server.address() as AddressInfo).port}`,
     behave(next) {
       behaviour = next;
-      met = 0;
+      connectionCount = 0;
     },
     recorded: () => recordings.map((pieces) => Buffer.concat(pieces)),
     read,

@@ -1,4 +1,4 @@
-/** Attackers who connect without a member's boot, with only something that looks like one. */
+/** Peers that connect with an invalid boot key or attestation. */
 import { expect } from "vitest";
 import type { MemberId } from "../../../node/src/consensus/state/ids.ts";
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
@@ -6,24 +6,24 @@ import { type Anvil, rpc } from "../../support/anvil.ts";
 import { deployMembership } from "../../support/membership.ts";
 import type { Arena } from "./kit/arena.ts";
 import {
-  blockAt,
-  bootWith,
+  connectToPeer,
+  createBoot,
   ecdsaIdentity,
-  enclaveAt,
-  knock,
-  posingAs,
-  turnedAway,
+  expectRejected,
+  fetchBlock,
+  impersonate,
+  openEnclaveAt,
 } from "./kit/attacker.ts";
-import { registrationData } from "./kit/contract.ts";
-import { machine, nameOf, sameApp } from "./kit/machines.ts";
+import { encodeRegistration } from "./kit/contract.ts";
+import { getNodeName, sameAppArgs, startMachine } from "./kit/machines.ts";
 import { patience } from "./kit/patience.ts";
 
 export async function withoutBootKey(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const witness = await arena.witness(0);
-  await turnedAway(knock(arena.peerPort(0), { minVersion: "TLSv1.3" }));
+  await expectRejected(connectToPeer(arena.peerPort(0), { minVersion: "TLSv1.3" }));
   await witness.rejected({ reason: "certificate", detail: /Ed25519/ });
-  await turnedAway(knock(arena.peerPort(0), tlsOptions(ecdsaIdentity())));
+  await expectRejected(connectToPeer(arena.peerPort(0), tlsOptions(ecdsaIdentity())));
   await expect
     .poll(() => witness.counted("peer_rejected_total", 'reason="certificate"'), patience)
     .toBeGreaterThanOrEqual(2);
@@ -34,11 +34,11 @@ export async function replayedQuote(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const witness = await arena.witness(0);
   const [proof, identity] = await Promise.all([arena.proofOf(1), createBootIdentity()]);
-  await turnedAway(arena.greet(0, { identity, proof }));
+  await expectRejected(arena.greet(0, { identity, proof }));
   await witness.rejected({ reason: "replay", detail: new RegExp(proof.bootKey) });
 
   const { bootKey } = identity;
-  await turnedAway(arena.greet(0, { identity, proof: { ...proof, bootKey } }));
+  await expectRejected(arena.greet(0, { identity, proof: { ...proof, bootKey } }));
   const { fault } = await witness.rejected({
     reason: "proof",
     check: "quote.reportDataMismatch",
@@ -52,7 +52,7 @@ export async function replayedQuote(arena: Arena): Promise<void> {
 export async function quoteForAnotherContract(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const witness = await arena.witness(1);
-  const enclave = await enclaveAt(arena.agentOf(2));
+  const enclave = await openEnclaveAt(arena.agentOf(2));
   const { rpcUrl } = arena.cluster;
   const anvil: Pick<Anvil, "rpc"> = {
     rpc: (method, params = []) => rpc(rpcUrl, method, params),
@@ -60,11 +60,11 @@ export async function quoteForAnotherContract(arena: Arena): Promise<void> {
   const { kmsRoot, appId } = enclave;
   const second = await deployMembership(anvil, { kmsRoot, appId, genesisSize: 1 });
   const other = { ...arena.of, contract: second.contract.toLowerCase() };
-  const attacker = await bootWith(enclave, { of: other, rpcUrl });
+  const attacker = await createBoot(enclave, { of: other, rpcUrl });
 
-  await turnedAway(arena.greet(1, attacker, other));
+  await expectRejected(arena.greet(1, attacker, other));
   await witness.rejected({ reason: "cluster", detail: new RegExp(other.contract) });
-  await turnedAway(arena.greet(1, attacker));
+  await expectRejected(arena.greet(1, attacker));
   await witness.rejected({ reason: "proof", check: "quote.reportDataMismatch" });
   await arena.goesOn(mandate);
 }
@@ -72,12 +72,12 @@ export async function quoteForAnotherContract(arena: Arena): Promise<void> {
 export async function debuggableMachine(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const witness = await arena.witness(0);
-  const { sockets } = await machine({
-    names: [nameOf(arena, 2)],
+  const { sockets } = await startMachine({
+    names: [getNodeName(arena, 2)],
     faults: ["debug"],
-    args: sameApp(arena),
+    args: sameAppArgs(arena),
   });
-  await turnedAway(arena.greet(0, await arena.bootOf(await enclaveAt(sockets[0] ?? ""))));
+  await expectRejected(arena.greet(0, await arena.bootOf(await openEnclaveAt(sockets[0] ?? ""))));
   const { fault } = await witness.rejected({ reason: "proof", check: "debug attribute" });
   expect(fault).toMatchObject({ code: "quote.rejected", expected: "clear" });
   expect(fault?.actual).toMatch(/^set/);
@@ -87,22 +87,22 @@ export async function debuggableMachine(arena: Arena): Promise<void> {
 export async function anotherTenant(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const witness = await arena.witness(0);
-  const { sockets } = await machine({ names: ["node1"], args: ["--app-id", "7e".repeat(20)] });
-  const tenant = await enclaveAt(sockets[0] ?? "");
+  const { sockets } = await startMachine({ names: ["node1"], args: ["--app-id", "7e".repeat(20)] });
+  const tenant = await openEnclaveAt(sockets[0] ?? "");
   expect(tenant.wallet.address).not.toBe((await arena.proofOf(0)).wallet);
 
-  await turnedAway(arena.greet(0, await arena.bootOf(tenant)));
+  await expectRejected(arena.greet(0, await arena.bootOf(tenant)));
   const { address } = tenant.wallet;
   await witness.rejected({ reason: "not-a-member", detail: new RegExp(address) });
   const victim: MemberId = (await arena.proofOf(2)).wallet;
-  await turnedAway(arena.greet(0, await arena.bootOf(posingAs(victim, tenant))));
+  await expectRejected(arena.greet(0, await arena.bootOf(impersonate(victim, tenant))));
   const { fault } = await witness.rejected({ reason: "proof", check: "quote.walletMismatch" });
   expect(fault).toMatchObject({ expected: victim, actual: address });
 
   // Even with a token, dstack's keys of another app give no access.
   const tokenId = await arena.chain.mint(address);
   const { bootKey } = await createBootIdentity();
-  const data = await registrationData(tenant, tokenId, bootKey);
+  const data = await encodeRegistration(tenant, tokenId, bootKey);
   const [, root] =
     /^invalidkmssignature\(0x[0-9a-f]{40}, (0x[0-9a-f]{40})\)$/.exec(
       await arena.chain.refusalOf(address, data),
@@ -120,14 +120,14 @@ export async function staleQuote(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const witness = await arena.witness(0);
   const { rpcUrl } = arena.cluster;
-  const block = await blockAt(rpcUrl, "latest");
-  const enclave = await enclaveAt(arena.agentOf(2));
+  const block = await fetchBlock(rpcUrl, "latest");
+  const enclave = await openEnclaveAt(arena.agentOf(2));
   const attacker = await arena.bootOf(enclave, block);
   // From the third block on, a boot would name another block.
   await arena.chain.ask("anvil_mine", "0x3");
   await arena.chain.ask("evm_increaseTime", 700);
   await arena.chain.ask("evm_mine");
-  await turnedAway(arena.greet(0, attacker));
+  await expectRejected(arena.greet(0, attacker));
   const { detail } = await witness.rejected({ reason: "proof", check: "quote.stale" });
   expect(detail).toMatch(/block has been out of date for 7\d{5} ms, at most 600000 ms/);
   await arena.goesOn(mandate);

@@ -12,16 +12,16 @@ import { patience } from "./kit/patience.ts";
 
 type Row = { readonly attestation?: string };
 
-const nobody = `0x${"0d".repeat(20)}` as const;
+const unknownAddress = `0x${"0d".repeat(20)}` as const;
 
 /** According to each lie, the other members are not valid. */
 const lies: readonly (readonly [check: string, lie: Lie])[] = [
-  ["KMS root", falsifyResult("kmsRoot", () => nobody)],
-  ["app id", falsifyResult("appId", () => nobody)],
+  ["KMS root", falsifyResult("kmsRoot", () => unknownAddress)],
+  ["app id", falsifyResult("appId", () => unknownAddress)],
   ["compose hash", falsifyResult("allowedComposeHashes", () => false)],
 ];
 
-export async function leaderToldToRefuseAll(arena: Arena): Promise<void> {
+export async function leaderRejectsAllPeers(arena: Arena): Promise<void> {
   for (const [check, lie] of lies) {
     const leader = await arena.leader();
     const [other] = await arena.followers();
@@ -55,22 +55,22 @@ export async function leaderToldToRefuseAll(arena: Arena): Promise<void> {
   await arena.recovers();
 }
 
-export async function chainOfBrackets(arena: Arena): Promise<void> {
+export async function slowToParseRpcResponses(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const leader = await arena.leader();
   const { chain } = arena.hostOf(leader);
   onTestFinished(() => chain.tell());
   const brackets = `{"result":[${"{},".repeat(5_000_000)}0]}`;
-  let told = 0;
+  let responseCount = 0;
   chain.tell(() => {
-    told += 1;
+    responseCount += 1;
     return brackets;
   });
-  await expect.poll(() => told, patience).toBeGreaterThan(3);
+  await expect.poll(() => responseCount, patience).toBeGreaterThan(3);
   await arena.goesOn(mandate);
 }
 
-export async function uselessPccs(arena: Arena): Promise<void> {
+export async function brokenPccs(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const leader = await arena.leader();
   const [member] = await arena.followers();
@@ -84,7 +84,7 @@ export async function uselessPccs(arena: Arena): Promise<void> {
     }
   }
   const protocol = { connection: "upgrade", upgrade: "other" };
-  const useless: readonly Serve[] = [
+  const brokenHandlers: readonly Serve[] = [
     async () => ({ status: 101, headers: protocol, body: [] }),
     async () => ({ status: 200, headers: {}, body: endless() }),
     async (_, truth) => ({ ...(await truth()), body: [Buffer.from("<html>It works!</html>")] }),
@@ -94,15 +94,15 @@ export async function uselessPccs(arena: Arena): Promise<void> {
   await arena.cluster.kill(member, "SIGKILL");
   // The node would be satisfied with its cached collateral, so remove it.
   await rm(join(arena.cluster.nodes[member]?.dataDir ?? "", "collateral"), { recursive: true });
-  for (const [at, serve] of useless.entries()) {
+  for (const [at, serve] of brokenHandlers.entries()) {
     pccs.serve(serve);
-    const asked = pccs.asked();
+    const requestsBefore = pccs.asked();
     if (at === 0) await arena.cluster.restart(member);
-    await expect.poll(() => pccs.asked(), patience).toBeGreaterThan(asked);
+    await expect.poll(() => pccs.asked(), patience).toBeGreaterThan(requestsBefore);
     await increment(arena.url(leader));
     expect(await serves(arena.url(member))).toBe(false);
   }
-  // Covers the bytes that it read from three endless answers, and those in socket buffers.
+  // Covers the bytes that it read from three endless responses, and those in socket buffers.
   expect(sent).toBeLessThan(64 * 1024 * 1024);
   pccs.serve();
   await arena.cluster.waitUntilServing(60_000);

@@ -8,21 +8,26 @@ import { replacedExitCode, serves } from "../../../scripts/local/node.ts";
 import { getJson, increment, type Status, startLoad } from "../../support/clients.ts";
 import { freePort } from "../../support/processes.ts";
 import type { Arena } from "./kit/arena.ts";
-import { enclaveAt } from "./kit/attacker.ts";
-import { registrationData } from "./kit/contract.ts";
-import { machine, nameOf, otherImage, sameApp } from "./kit/machines.ts";
+import { openEnclaveAt } from "./kit/attacker.ts";
+import { encodeRegistration } from "./kit/contract.ts";
+import {
+  getNodeName,
+  sameAppArgs,
+  startMachine,
+  startMachineWithOtherImage,
+} from "./kit/machines.ts";
 import { patience } from "./kit/patience.ts";
 
 export async function copiedRegistration(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const { chain } = arena;
-  const { sockets } = await machine({ names: ["node9"], args: sameApp(arena) });
-  const enclave = await enclaveAt(sockets[0] ?? "");
+  const { sockets } = await startMachine({ names: ["node9"], args: sameAppArgs(arena) });
+  const enclave = await openEnclaveAt(sockets[0] ?? "");
   const { address } = enclave.wallet;
   const [, poor = "", rich = ""] = await chain.accounts();
   const [tokenId, ownToken] = [await chain.mint(address), await chain.mint(rich)];
   const { bootKey } = await createBootIdentity();
-  const data = await registrationData(enclave, tokenId, bootKey);
+  const data = await encodeRegistration(enclave, tokenId, bootKey);
   const gasPrice = BigInt(await chain.ask<string>("eth_gasPrice")) * 2n;
 
   onTestFinished(async () => void (await chain.ask("evm_setAutomine", true)));
@@ -31,7 +36,7 @@ export async function copiedRegistration(arena: Arena): Promise<void> {
   type Pending = { readonly input: string; readonly blockNumber: string | null };
   const seen = await chain.ask<Pending>("eth_getTransactionByHash", genuine);
   expect(seen.blockNumber).toBeNull();
-  const withOwnToken = await registrationData(enclave, ownToken, bootKey);
+  const withOwnToken = await encodeRegistration(enclave, ownToken, bootKey);
   expect(await chain.refusalOf(poor, seen.input)).toBe(
     `notnodewallet(${tokenId}, ${poor}, ${address})`.toLowerCase(),
   );
@@ -65,7 +70,7 @@ export async function cloneOfMember(arena: Arena): Promise<void> {
   const original = { kind: "relay", port: arena.peerPort(member) } as const;
   const node = cluster.nodes[member] ?? expect.unreachable();
   /** The member's valid boot, according to the leader's log. */
-  const counting = async () =>
+  const fetchValidBootKey = async () =>
     (await arena.members(leader)).find(({ endpoint }) => endpoint === node.url)?.bootKey;
   const { value } = await increment(arena.url(0));
   const load = startLoad(
@@ -86,8 +91,8 @@ export async function cloneOfMember(arena: Arena): Promise<void> {
   proxy.behave({ kind: "relay", port: peer });
   const cloneUrl = `http://127.0.0.1:${http}`;
   await expect.poll(() => serves(cloneUrl), patience).toBe(true);
-  const bootOf = async (url: string) => (await getJson<Status>(`${url}/status`)).node.bootKey;
-  await expect.poll(counting, patience).toBe(await bootOf(cloneUrl));
+  const fetchBootKey = async (url: string) => (await getJson<Status>(`${url}/status`)).node.bootKey;
+  await expect.poll(fetchValidBootKey, patience).toBe(await fetchBootKey(cloneUrl));
   await expect.poll(() => serves(node.url), patience).toBe(false);
   const replaced = () => reports.filter((line) => line.startsWith(`${node.name} was replaced`));
   const known = replaced().length;
@@ -100,7 +105,7 @@ export async function cloneOfMember(arena: Arena): Promise<void> {
   expect(await clone.ended).toEqual({ code: replacedExitCode, signal: null });
   proxy.behave(original);
   await cluster.waitUntilServing(60_000);
-  expect(await counting()).toBe(await bootOf(node.url));
+  expect(await fetchValidBootKey()).toBe(await fetchBootKey(node.url));
   const { acknowledged } = await load.stop();
   expect(acknowledged.length).toBeGreaterThan(0);
   const values = acknowledged.map((one) => one.value).sort((a, b) => a - b);
@@ -114,7 +119,7 @@ export async function restartWithAnotherImage(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const leader = await arena.leader();
   const [member] = await arena.followers();
-  const image = await otherImage(arena, [nameOf(arena, member)]);
+  const image = await startMachineWithOtherImage(arena, [getNodeName(arena, member)]);
   const witness = await arena.witness(leader);
   await arena.restartWith(member, { DSTACK_SIMULATOR_ENDPOINT: image.sockets[0] ?? "" });
   const { fault } = await witness.rejected({ reason: "proof", check: "compose hash" });
@@ -122,8 +127,9 @@ export async function restartWithAnotherImage(arena: Arena): Promise<void> {
     expected: "one that the contract allows",
     actual: image.composeHash,
   });
-  type Own = { readonly attestation?: string };
-  const own = () => getJson<Own>(`${arena.url(member)}/status`).catch((): Own => ({}));
+  type NodeStatus = { readonly attestation?: string };
+  const own = () =>
+    getJson<NodeStatus>(`${arena.url(member)}/status`).catch((): NodeStatus => ({}));
   await expect
     .poll(async () => (await own()).attestation, patience)
     .toMatch(/^refused: .*compose hash/);
@@ -139,7 +145,7 @@ export async function nodeWithAnotherImage(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const leader = await arena.leader();
   const [witness, { chain, cluster }] = [await arena.witness(leader), arena];
-  const image = await otherImage(arena, ["node4"]);
+  const image = await startMachineWithOtherImage(arena, ["node4"]);
   arena.override(3, { DSTACK_SIMULATOR_ENDPOINT: image.sockets[0] ?? "" });
   const joining = cluster.join({ timeoutMs: 150_000 });
   joining.catch(() => undefined);

@@ -4,31 +4,37 @@ import { expect, onTestFinished } from "vitest";
 import type { Message } from "../../../node/src/consensus/message.ts";
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
 import type { Arena } from "./kit/arena.ts";
-import { bootWith, enclaveAt, helloOf, knock, turnedAway } from "./kit/attacker.ts";
+import {
+  connectToPeer,
+  createBoot,
+  encodeHello,
+  expectRejected,
+  openEnclaveAt,
+} from "./kit/attacker.ts";
 import { patience } from "./kit/patience.ts";
 
 const message = { kind: "confidence", mandate: 1 } as Message;
 
-export async function wordsBeforeHello(arena: Arena): Promise<void> {
+export async function messagesBeforeHello(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const witness = await arena.witness(0);
   const identity = await createBootIdentity();
-  const stranger = () => knock(arena.peerPort(0), tlsOptions(identity));
+  const stranger = () => connectToPeer(arena.peerPort(0), tlsOptions(identity));
   for (const frame of [{ kind: "message", message }, { kind: "ping" }] as const) {
-    const knocker = stranger();
-    knocker.say(...Array.from({ length: 1_000 }, () => frame));
-    await turnedAway(knocker);
+    const connection = stranger();
+    connection.say(...Array.from({ length: 1_000 }, () => frame));
+    await expectRejected(connection);
   }
   await witness.rejected({ reason: "garbage", detail: /in place of a hello|second frame/ });
 
   const greedy = stranger();
   greedy.say(Buffer.from("7fffffff00", "hex"));
-  await turnedAway(greedy);
+  await expectRejected(greedy);
   await witness.rejected({ reason: "oversized", detail: /a frame of 2147483647 bytes/ });
 
   const impatient = stranger();
-  impatient.say(helloOf(arena.of, await arena.proofOf(1)), { kind: "message", message });
-  await turnedAway(impatient);
+  impatient.say(encodeHello(arena.of, await arena.proofOf(1)), { kind: "message", message });
+  await expectRejected(impatient);
   await arena.goesOn(mandate);
 }
 
@@ -36,11 +42,11 @@ export async function quoteForAnotherChain(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const witness = await arena.witness(2);
   const other = { ...arena.of, chainId: 1 };
-  const enclave = await enclaveAt(arena.agentOf(1));
-  const attacker = await bootWith(enclave, { of: other, rpcUrl: arena.cluster.rpcUrl });
-  await turnedAway(arena.greet(2, attacker, other));
+  const enclave = await openEnclaveAt(arena.agentOf(1));
+  const attacker = await createBoot(enclave, { of: other, rpcUrl: arena.cluster.rpcUrl });
+  await expectRejected(arena.greet(2, attacker, other));
   await witness.rejected({ reason: "cluster", detail: /^chain 1, .*; expected chain 31337/ });
-  await turnedAway(arena.greet(2, attacker));
+  await expectRejected(arena.greet(2, attacker));
   await witness.rejected({ reason: "proof", check: "quote.reportDataMismatch" });
   await arena.goesOn(mandate);
 }
@@ -49,39 +55,39 @@ export async function quoteForAnotherChain(arena: Arena): Promise<void> {
 const halfHandshake = Buffer.from("1603010200010001fc0303", "hex");
 
 /** Replaces each closed connection at once. @returns the number of connections so far */
-function keepKnocking(port: number, atOnce: number): () => number {
+function floodWithConnections(port: number, concurrency: number): () => number {
   const sockets = new Set<Socket>();
-  let come = 0;
-  let over = false;
+  let connectionCount = 0;
+  let stopped = false;
   onTestFinished(() => {
-    over = true;
+    stopped = true;
     for (const socket of sockets) socket.destroy();
   });
-  const knockOnce = (): void => {
-    if (over) return;
+  const connectOnce = (): void => {
+    if (stopped) return;
     const socket = connect({ host: "127.0.0.1", port }, () => {
-      come += 1;
-      if (come % 2 === 0) socket.write(halfHandshake);
+      connectionCount += 1;
+      if (connectionCount % 2 === 0) socket.write(halfHandshake);
     });
     sockets.add(socket);
     socket.on("error", () => undefined);
     socket.on("close", () => {
       sockets.delete(socket);
-      setImmediate(knockOnce);
+      setImmediate(connectOnce);
     });
   };
-  for (let count = 0; count < atOnce; count += 1) knockOnce();
-  return () => come;
+  for (let count = 0; count < concurrency; count += 1) connectOnce();
+  return () => connectionCount;
 }
 
-export async function crowd(arena: Arena): Promise<void> {
+export async function connectionFlood(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const leader = await arena.leader();
   const [member] = await arena.followers();
   const witness = await arena.witness(leader);
-  const come = keepKnocking(arena.peerPort(leader), 500);
+  const connectionCount = floodWithConnections(arena.peerPort(leader), 500);
   await witness.rejected({ reason: "crowded" });
-  await expect.poll(come, patience).toBeGreaterThan(3_000);
+  await expect.poll(connectionCount, patience).toBeGreaterThan(3_000);
 
   // The new boot has to connect in spite of them.
   await arena.restartWith(member, {});

@@ -3,9 +3,9 @@ import { expect, onTestFinished } from "vitest";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { increment } from "../../support/clients.ts";
 import type { Arena } from "./kit/arena.ts";
-import { enclaveAt, helloOf } from "./kit/attacker.ts";
+import { encodeHello, openEnclaveAt } from "./kit/attacker.ts";
 import { patience } from "./kit/patience.ts";
-import { startYesSayer } from "./kit/yesSayer.ts";
+import { startFakeFollower } from "./kit/yesSayer.ts";
 
 export async function anotherBootKey(arena: Arena): Promise<void> {
   const leader = await arena.leader();
@@ -15,27 +15,27 @@ export async function anotherBootKey(arena: Arena): Promise<void> {
   const relay = { kind: "relay", port: arena.peerPort(member) } as const;
   const before = await arena.members(leader);
   const { bootKey } = await arena.proofOf(member);
-  const attacker = await arena.bootOf(await enclaveAt(arena.agentOf(member)));
-  const yesSayer = await startYesSayer(attacker, {
+  const attacker = await arena.bootOf(await openEnclaveAt(arena.agentOf(member)));
+  const fakeFollower = await startFakeFollower(attacker, {
     of: arena.of,
     leaderPort: arena.peerPort(leader),
   });
 
   const { commitIndex } = await arena.status(leader);
-  const signalled = (signal: NodeJS.Signals) =>
+  const signalFollowers = (signal: NodeJS.Signals) =>
     Promise.all(followers.map((position) => arena.cluster.kill(position, signal)));
-  onTestFinished(async () => void (await signalled("SIGCONT")));
+  onTestFinished(async () => void (await signalFollowers("SIGCONT")));
   onTestFinished(() => proxy.behave(relay));
-  proxy.behave({ kind: "relay", port: yesSayer.port });
-  await expect.poll(yesSayer.claimed, patience).toBeGreaterThanOrEqual(commitIndex);
-  await signalled("SIGSTOP");
+  proxy.behave({ kind: "relay", port: fakeFollower.port });
+  await expect.poll(fakeFollower.claimed, patience).toBeGreaterThanOrEqual(commitIndex);
+  await signalFollowers("SIGSTOP");
   const { value } = await arena.counterAt(leader);
   await expect(increment(arena.url(leader))).rejects.toThrow(/ 50[34] /);
   // It got the entry and claimed to hold it. If it counted, that would be a quorum.
-  expect(yesSayer.claimed()).toBeGreaterThan((await arena.status(leader)).commitIndex);
+  expect(fakeFollower.claimed()).toBeGreaterThan((await arena.status(leader)).commitIndex);
   expect(await arena.counterAt(leader)).toMatchObject({ value });
   proxy.behave(relay);
-  await signalled("SIGCONT");
+  await signalFollowers("SIGCONT");
 
   const increments = async () => (await increment(arena.url(member))).value;
   await expect.poll(() => increments().catch(() => 0), patience).toBeGreaterThan(value);
@@ -47,7 +47,7 @@ export async function anotherBootKey(arena: Arena): Promise<void> {
   await arena.recovers();
 }
 
-export async function posingInTheMiddle(arena: Arena): Promise<void> {
+export async function manInTheMiddle(arena: Arena): Promise<void> {
   const mandate = await arena.mandate();
   const leader = await arena.leader();
   const [member] = await arena.followers();
@@ -57,7 +57,7 @@ export async function posingInTheMiddle(arena: Arena): Promise<void> {
   const proxy = arena.hostOf(member).peers;
   onTestFinished(() => proxy.behave({ kind: "relay", port: arena.peerPort(member) }));
   const identity = await createBootIdentity();
-  const hello = helloOf(arena.of, await arena.proofOf(member));
+  const hello = encodeHello(arena.of, await arena.proofOf(member));
   proxy.behave({ kind: "terminate", port: arena.peerPort(member), identity, hello });
 
   const detail = new RegExp(`over a channel of key ${identity.bootKey}`);

@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { canFindSocketOwners } from "../../../scripts/local/network/socketOwner.ts";
-import { attempt } from "../../support/commandLine.ts";
+import { tryCli } from "../../support/commandLine.ts";
 
 test("a short run measures every load, a failover and the members", async () => {
   const { code, output } = await bench(
@@ -83,7 +83,7 @@ test.each([
 });
 
 test("--vs-etcd without etcd explains how to install it before anything starts", async () => {
-  const { code, stdout, stderr } = await attempt(["bench", "--vs-etcd"], { PATH: "/nowhere" });
+  const { code, stdout, stderr } = await tryCli(["bench", "--vs-etcd"], { PATH: "/nowhere" });
   const output = stdout + stderr;
   expect(output).toContain("apt-get install --no-install-recommends etcd-server");
   expect(output).not.toContain("anvil answers");
@@ -91,6 +91,6 @@ test("--vs-etcd without etcd explains how to install it before anything starts",
 });
 
 async function bench(...options: readonly string[]) {
-  const { code, stdout, stderr } = await attempt(["bench", ...options]);
+  const { code, stdout, stderr } = await tryCli(["bench", ...options]);
   return { code, output: stdout + stderr };
 }

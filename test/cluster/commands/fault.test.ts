@@ -10,21 +10,21 @@ import { increment, runScript } from "../../scripts/commands/start/command.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 const basePort = await findBasePort(3);
-const urlOf = (number: number) => `http://127.0.0.1:${basePort + number - 1}`;
+const getUrl = (number: number) => `http://127.0.0.1:${basePort + number - 1}`;
 
 test("a cluster survives each fault in turn, and the command shows its effect", async () => {
   const { place, fault, refused } = await startFaultCluster(basePort, "--faults");
-  expect(await increment(urlOf(1))).toBe(1);
+  expect(await increment(getUrl(1))).toBe(1);
   const { output: status } = await runScript("status", ["--data-dir", place.dataDir]);
   expect(status.match(/^ {2}node(\d) +\1 +0x[0-9a-f]{40} /gm)).toHaveLength(3);
   const paused = await fault("pause", "leader");
   const second = findLeader(paused);
   expect(paused.after.filter((row) => row.startsWith("after paused - - - - -"))).toHaveLength(1);
-  expect(await increment(urlOf(second))).toBe(2);
+  expect(await increment(getUrl(second))).toBe(2);
   await fault("resume");
 
   await fault("save", String(second));
-  expect(await increment(urlOf(second))).toBe(3);
+  expect(await increment(getUrl(second))).toBe(3);
   const cut = await fault("partition", String(second));
   const others = cut.after.map((row, at) => (at === second - 1 ? "" : row));
   const third = findLeader({ ...cut, after: others });
@@ -34,18 +34,18 @@ test("a cluster survives each fault in turn, and the command shows its effect", 
     expect(output).toMatch(/^\[ *[\d.]+ s\] node\d is the new leader: voted in by node.* 0x\w+$/m);
     expect(output).toMatch(/^\[ *[\d.]+ s\] node\d: serves writes$/m);
   }
-  expect(await increment(urlOf(third))).toBe(4);
+  expect(await increment(getUrl(third))).toBe(4);
   await fault("heal");
   await fault("rollback", String(second));
   await fault("wipe", String(third));
-  expect(await increment(urlOf(second))).toBe(5);
+  expect(await increment(getUrl(second))).toBe(5);
   expect((await fault("kill", "all")).output).toContain("no service is expected: it takes 2 of");
   const leads = findLeader(await fault("heal"));
   const successor = leads === 1 ? 2 : 1;
   expect(findLeader(await fault("handover", String(successor)))).toBe(successor);
   expect(await refused("handover", "leader")).toContain("leads already; expected a follower");
   expect((await fault("chain", "reorg", "1")).output).toContain("1 of 1 blocks taken back");
-  expect(await increment(urlOf(successor))).toBe(6);
+  expect(await increment(getUrl(successor))).toBe(6);
   expect(readRecord(createLayout(place.dataDir).record)?.processes).toHaveLength(5);
 });
 

@@ -18,7 +18,7 @@ import {
 } from "../../scripts/commands/start/command.ts";
 
 /** A node can leave once the others' logs have a later entry. Without writes, this is the next mark. */
-const soonMarked = { CHECKPOINT_MS: "200" };
+const fastCheckpoints = { CHECKPOINT_MS: "200" };
 
 const numbers = ({ dataDir }: ClusterLocation) =>
   readRecord(createLayout(dataDir).record)?.nodes.map(({ number }) => number);
@@ -27,7 +27,7 @@ test("a cluster of one grows to three, and the first ones leave", async () => {
   const place = await reserveLocation();
   const at = ["--data-dir", place.dataDir];
   const url = (number: number) => `http://127.0.0.1:${place.basePort + number - 1}`;
-  await runScript("start", startArgs(place, "--nodes", "1", "--detach"), soonMarked);
+  await runScript("start", startArgs(place, "--nodes", "1", "--detach"), fastCheckpoints);
   expect(await increment(url(1))).toBe(1);
 
   const second = launchScript("join", at);
@@ -61,7 +61,7 @@ test("a cluster of one grows to three, and the first ones leave", async () => {
 test("leave refuses a node that cannot leave, and lists those that can", async () => {
   const place = await reserveLocation();
   const at = ["--data-dir", place.dataDir];
-  await runScript("start", startArgs(place, "--nodes", "2", "--detach"), soonMarked);
+  await runScript("start", startArgs(place, "--nodes", "2", "--detach"), fastCheckpoints);
   const refused = async (...args: readonly string[]) => {
     const { code, output } = await runScript("leave", [...at, ...args]);
     expect(code).toBe(1);
@@ -77,19 +77,19 @@ test("leave refuses a node that cannot leave, and lists those that can", async (
 test("a node that fails to start is abandoned, and its number is not reused", async () => {
   const place = await reserveLocation();
   const at = ["--data-dir", place.dataDir];
-  await runScript("start", startArgs(place, "--nodes", "1", "--detach"), soonMarked);
+  await runScript("start", startArgs(place, "--nodes", "1", "--detach"), fastCheckpoints);
   const peerPort = getNodePorts(place.basePort, 2).peer;
   const closePort = await listenOn(peerPort);
-  const crowded = await runScript("join", at);
-  expect(crowded.output).toContain(`port is in use: ${peerPort} (node2, peers)`);
-  expect(crowded.code).toBe(1);
+  const portInUse = await runScript("join", at);
+  expect(portInUse.output).toContain(`port is in use: ${peerPort} (node2, peers)`);
+  expect(portInUse.code).toBe(1);
   await closePort();
 
   await writeFile(createLayout(place.dataDir).nodeDir("node2"), "no directory");
-  const crippled = await runScript("join", at);
-  expect(crippled.output).toContain("node2 ended with exit code 2");
-  expect(crippled.output).toMatch(/node2 +did not join, and was removed/);
-  expect(crippled.code).toBe(1);
+  const badDataDir = await runScript("join", at);
+  expect(badDataDir.output).toContain("node2 ended with exit code 2");
+  expect(badDataDir.output).toMatch(/node2 +did not join, and was removed/);
+  expect(badDataDir.code).toBe(1);
   expect(numbers(place)).toEqual([1]);
   expect(stillRunning(recordedProcesses(place))).toEqual(["chain", "simulator", "node1"]);
 

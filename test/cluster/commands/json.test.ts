@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { increment, reserveLocation, startArgs } from "../../scripts/commands/start/command.ts";
-import { answerOf } from "../../support/commandLine.ts";
+import { runCliJson } from "../../support/commandLine.ts";
 
-const run = (...args: readonly string[]) => answerOf<Record<string, unknown>>(args);
+const run = (...args: readonly string[]) => runCliJson<Record<string, unknown>>(args);
 
 test("each command's JSON output has what the next command needs", async () => {
   const place = await reserveLocation();

@@ -22,7 +22,7 @@ test("a short run samples every node, restarts them, and accounts for every writ
     ...["--hours", "0.005", "--sample-every", "0.5", "--restarts", "0.1"],
     ...["--clients", "4"],
   ).ended;
-  const samples = samplesIn(out);
+  const samples = readSamples(out);
   expect(new Set(samples.map(({ node }) => node))).toEqual(new Set(["node1", "node2", "node3"]));
   for (const name of seriesNames) {
     expect(samples.filter(({ [name]: value }) => value !== null).length, name).toBeGreaterThan(3);
@@ -37,7 +37,7 @@ test("a short run samples every node, restarts them, and accounts for every writ
 
 test("Ctrl-C ends a run early, and still prints the report", async () => {
   const { child, ended } = soak("--nodes", "1", "--sample-every", "0.2");
-  const sampled = pollUntil(() => samplesIn(out).length >= 3, timeoutMs);
+  const sampled = pollUntil(() => readSamples(out).length >= 3, timeoutMs);
   // If it ends before, its output says why.
   expect(await Promise.race([sampled, ended])).toBe(true);
   child.kill("SIGINT");
@@ -53,7 +53,7 @@ test("an invalid option is reported", async () => {
   expect(code).toBe(2);
 });
 
-function samplesIn(directory: string): readonly Sample[] {
+function readSamples(directory: string): readonly Sample[] {
   const file = join(directory, "samples.jsonl");
   if (!existsSync(file)) return [];
   const lines = readFileSync(file, "utf8").split("\n").slice(0, -1);

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { parse } from "yaml";
 import { z } from "zod";
 import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
-import { freePort, type Running, startProcess } from "../../support/processes.ts";
+import { freePort, type RunningProcess, startProcess } from "../../support/processes.ts";
 import { startSimulator } from "../../support/simulator.ts";
 
 export type Machines = {
@@ -43,7 +43,7 @@ export async function startMachines(deployment: string, contract: string): Promi
     const [data, keys] = [join(deployment, name, "data"), join(deployment, name, "keys")];
     await mkdir(keys, { recursive: true });
     const environment = {
-      ...filled(cluster, await readFile(file, "utf8")),
+      ...fillPlaceholders(cluster, await readFile(file, "utf8")),
       // One machine replaces three, and a simulator replaces the guest agent.
       HTTP_HOST: "127.0.0.1",
       HTTP_PORT: `${http}`,
@@ -68,7 +68,7 @@ export async function startMachines(deployment: string, contract: string): Promi
   const nodes = await Promise.all(
     names.map(async (name, at) => {
       const own = ports[at] ?? { http: 0, peer: 0 };
-      await edit(join(deployment, `${name}.env`), {
+      await editEnvFile(join(deployment, `${name}.env`), {
         ENDPOINT: `https://127.0.0.1:${own.http}`,
         PEER_ENDPOINT: `127.0.0.1:${own.peer}`,
       });
@@ -97,11 +97,11 @@ export async function startMachines(deployment: string, contract: string): Promi
 type Ports = { readonly http: number; readonly peer: number };
 type Node = {
   readonly environment: Readonly<Record<string, string>>;
-  readonly running: Running;
+  readonly running: RunningProcess;
 };
 
 /** Like an operator of machines without a gateway. */
-async function edit(file: string, values: Readonly<Record<string, string>>): Promise<void> {
+async function editEnvFile(file: string, values: Readonly<Record<string, string>>): Promise<void> {
   const text = await readFile(file, "utf8");
   const lines = text.split("\n").map((line) => {
     const [name = ""] = line.split("=");
@@ -111,15 +111,15 @@ async function edit(file: string, values: Readonly<Record<string, string>>): Pro
 }
 
 /** Each placeholder is a whole value. If it stays empty, the node uses its default. */
-function filled(
+function fillPlaceholders(
   environment: Readonly<Record<string, string>>,
-  given: string,
+  envFile: string,
 ): Readonly<Record<string, string>> {
-  const values = Object.fromEntries(given.split("\n").map((line) => line.split(/=(.*)/s, 2)));
+  const values = Object.fromEntries(envFile.split("\n").map((line) => line.split(/=(.*)/s, 2)));
   return Object.fromEntries(
     Object.entries(environment).map(([name, value]) => {
-      const [, place] = /^\$\{(\w+)/.exec(value) ?? [];
-      return [name, place === undefined ? value : (values[place] ?? "")];
+      const [, variable] = /^\$\{(\w+)/.exec(value) ?? [];
+      return [name, variable === undefined ? value : (values[variable] ?? "")];
     }),
   );
 }

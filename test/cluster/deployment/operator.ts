@@ -13,7 +13,7 @@ const key = "0x59c6995e998f97a5a0044966f0945389dc9e86dae88c7a8412f4603b6b78690d"
 export async function importKeystore(folder: string): Promise<Keystore> {
   const passwordFile = join(folder, "password");
   await writeFile(passwordFile, "secret");
-  const wanted = ["--keystore-dir", folder, "--private-key", key, "--unsafe-password", "secret"];
-  await promisify(execFile)(foundryProgram("cast"), ["wallet", "import", "operator", ...wanted]);
+  const args = ["--keystore-dir", folder, "--private-key", key, "--unsafe-password", "secret"];
+  await promisify(execFile)(foundryProgram("cast"), ["wallet", "import", "operator", ...args]);
   return { options: ["--keystore", join(folder, "operator"), "--password-file", passwordFile] };
 }

@@ -6,23 +6,23 @@ import { main as deployment } from "../../../scripts/commands/deployment/main.ts
 import { membershipReader } from "../../../scripts/contracts/membership.ts";
 import { elsewhere, leftOut, type Row, row } from "./row.ts";
 import {
-  ask,
-  atEach,
   call,
   chain,
   cluster,
+  expectEventually,
+  getUrl,
   having,
   here,
-  logOf,
   pluck,
   read,
-  shows,
+  readAtEach,
+  readNodeLog,
+  sendRequest,
   soon,
   there,
   third,
-  urlOf,
 } from "./scene.ts";
-import { diagnoses, image, order } from "./stories.ts";
+import { callDeploymentBook, image, runDoctor } from "./stories.ts";
 
 const replicas = "test/containers/deployments/replicas.test.ts";
 const connected = { connected: true, roundTripMs: expect.any(Number) };
@@ -32,17 +32,24 @@ export const canteen: readonly Row[] = [
     const wallets = await pluck("/members", "wallet");
     const { wallet } = (await read("/status")).node;
     const others = wallets.filter((one) => one !== wallet);
-    await shows("/peers", having(...others.map((one) => ({ wallet: one, ...connected }))));
+    await expectEventually(
+      "/peers",
+      having(...others.map((one) => ({ wallet: one, ...connected }))),
+    );
   }),
   row(
     "C2",
     "a contract's events deploy, scale and remove",
     async () => {
-      await order("deploy", "shop", image, 2, "");
-      await order("setReplicas", "shop", 3);
-      await shows("/api/v1/deployments/shop", { by: "contract", image, spec: { replicas: 3 } });
-      await order("remove", "shop");
-      await shows("/api/v1/deployments/shop", { status: 404 });
+      await callDeploymentBook("deploy", "shop", image, 2, "");
+      await callDeploymentBook("setReplicas", "shop", 3);
+      await expectEventually("/api/v1/deployments/shop", {
+        by: "contract",
+        image,
+        spec: { replicas: 3 },
+      });
+      await callDeploymentBook("remove", "shop");
+      await expectEventually("/api/v1/deployments/shop", { status: 404 });
     },
     elsewhere("test/cluster/deploymentBook.test.ts", "members apply the book owner's deploy"),
   ),
@@ -60,15 +67,15 @@ export const canteen: readonly Row[] = [
     ),
   ),
   row("C5", "its four variables configure a node", async () => {
-    expect(logOf(third)).toContain("BLOCKCHAIN_PROVIDER: read as RPC_URLS");
-    expect(logOf(third)).toContain("MEMORY_MB: read as CAPACITY_MEMORY_MB");
+    expect(readNodeLog(third)).toContain("BLOCKCHAIN_PROVIDER: read as RPC_URLS");
+    expect(readNodeLog(third)).toContain("MEMORY_MB: read as CAPACITY_MEMORY_MB");
     const { node, chain } = await read("/status", third);
     expect(chain.contract).toBe(cluster.deployment.contract);
-    await shows("/peers", having({ wallet: node.wallet, connected: true }));
+    await expectEventually("/peers", having({ wallet: node.wallet, connected: true }));
   }),
   row("C6", "each node registers itself on the chain", async () => {
     const { members } = await membershipReader(chain(), cluster.deployment.contract).membership();
-    const wallets = (await atEach("/status")).map(({ node }) => node.wallet);
+    const wallets = (await readAtEach("/status")).map(({ node }) => node.wallet);
     expect(members.map(({ wallet }) => wallet).sort()).toEqual(wallets.sort());
   }),
   row(
@@ -76,7 +83,7 @@ export const canteen: readonly Row[] = [
     "operators choose memory and ports by flags",
     async () => {
       const { wallet } = (await read("/status", third)).node;
-      expect(await read("/members")).toEqual(having({ wallet, endpoint: urlOf(third) }));
+      expect(await read("/members")).toEqual(having({ wallet, endpoint: getUrl(third) }));
     },
     elsewhere("test/node/config/aliases.test.ts", "options win over variables"),
     elsewhere(
@@ -101,16 +108,16 @@ export const canteen: readonly Row[] = [
     "C9",
     "a deployment becomes containers, which follow it",
     async () => {
-      await order("deploy", "mill", image, 1, "");
-      await shows("/api/v1/deployments/mill", {
+      await callDeploymentBook("deploy", "mill", image, 1, "");
+      await expectEventually("/api/v1/deployments/mill", {
         waiting: expect.stringContaining("no container engine"),
       });
-      await order("remove", "mill");
+      await callDeploymentBook("remove", "mill");
     },
     elsewhere(replicas, "a killed member's replica is replaced"),
   ),
   row("C10", "a client library calls the members", async () => {
-    const client = createClient({ members: [urlOf(here)] }).service<typeof counter>();
+    const client = createClient({ members: [getUrl(here)] }).service<typeof counter>();
     const { value } = await client.call("POST /increment");
     expect(await read("/counter")).toMatchObject({ value });
   }),
@@ -125,7 +132,7 @@ export const canteen: readonly Row[] = [
     expect(await read("/members")).toEqual(having({ wallet, instanceId }));
   }),
   row("C13", "/peers lists the connected members", () =>
-    shows("/peers", [connected, connected], third),
+    expectEventually("/peers", [connected, connected], third),
   ),
   row(
     "C14",
@@ -137,12 +144,12 @@ export const canteen: readonly Row[] = [
   ),
   row("C15", "/deploy and /undeploy act by hand", async () => {
     await call("POST /deploy", { image: "nginx:latest", resources: { memory_mb: 96 } });
-    await shows("/api/v1/deployments/nginx", { spec: { resources: { memoryMb: 96 } } });
-    await shows("/api/v1/deployments/nginx", {
+    await expectEventually("/api/v1/deployments/nginx", { spec: { resources: { memoryMb: 96 } } });
+    await expectEventually("/api/v1/deployments/nginx", {
       waiting: expect.stringContaining("no container engine"),
     });
     await call("POST /undeploy", { image: "nginx:latest" });
-    await shows("/api/v1/deployments/nginx", { status: 404 });
+    await expectEventually("/api/v1/deployments/nginx", { status: 404 });
   }),
   row(
     "C16",
@@ -153,7 +160,7 @@ export const canteen: readonly Row[] = [
         result: "ill",
         remedy: expect.stringContaining("postgres://"),
       };
-      expect(await diagnoses("nonsense")).toEqual(having(wrong));
+      expect(await runDoctor("nonsense")).toEqual(having(wrong));
     },
     elsewhere(
       "test/node/config/config.test.ts",
@@ -168,8 +175,8 @@ export const canteen: readonly Row[] = [
   row("C17", "debug logging adds lines", async () => {
     const headers = { "x-request-id": "find-me" };
     for (const at of [there, third]) await call("GET /counter", undefined, { at, headers });
-    await soon(() => logOf(third)).toMatch(/"level":"debug".*find-me/);
-    expect(logOf(there)).not.toContain("find-me");
+    await soon(() => readNodeLog(third)).toMatch(/"level":"debug".*find-me/);
+    expect(readNodeLog(there)).not.toContain("find-me");
   }),
   row("C18", "two members see their traffic grow", async () => {
     const { received } = await read("/peers/stats");
@@ -182,16 +189,18 @@ export const canteen: readonly Row[] = [
     "C19",
     "a page shows members and deployments, and deploys",
     async () => {
-      const { answer } = await ask("GET /", undefined, { headers: { accept: "text/html" } });
+      const { answer } = await sendRequest("GET /", undefined, {
+        headers: { accept: "text/html" },
+      });
       expect(answer).toContain("console/app.js");
     },
     elsewhere("test/containers/deployments/console.test.ts", "a deployment runs on all members"),
   ),
   row("C20", "the contract's calls have events, and carry ports", async () => {
-    await order("deploy", "door", image, 1, '{"ports": [{"port": 80}]}');
-    await shows("/api/v1/deployments/door", { spec: { ports: [{ port: 80 }] } });
-    await order("remove", "door");
-    await shows("/api/v1/events?source=deploymentbook&limit=2", [
+    await callDeploymentBook("deploy", "door", image, 1, '{"ports": [{"port": 80}]}');
+    await expectEventually("/api/v1/deployments/door", { spec: { ports: [{ port: 80 }] } });
+    await callDeploymentBook("remove", "door");
+    await expectEventually("/api/v1/events?source=deploymentbook&limit=2", [
       { name: "ImageRemoved", args: { name: "door" } },
       { name: "ImageDeployment", args: { name: "door", image } },
     ]);

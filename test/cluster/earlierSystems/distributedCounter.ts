@@ -8,24 +8,24 @@ import { guestSocket } from "../../../scripts/target/layout.ts";
 import { readRecord } from "../../../scripts/target/record.ts";
 import { elsewhere, late, type Row, row } from "./row.ts";
 import {
-  ask,
-  atEach,
   call,
   chain,
   cluster,
+  expectEventually,
+  getUrl,
   having,
   here,
   type Json,
   leader,
   pluck,
   read,
-  shows,
+  readAtEach,
+  sendRequest,
   soon,
   there,
   third,
-  urlOf,
 } from "./scene.ts";
-import { diagnoses, failover, withPermissions } from "./stories.ts";
+import { failover, runDoctor, withPermissions } from "./stories.ts";
 
 const contract = () => membershipReader(chain(), cluster.deployment.contract);
 const local = () => ["--data-dir", cluster.layout.dataDir];
@@ -35,14 +35,14 @@ const follower = async () => ((await leader()) === here ? there : here);
 
 export const distributedCounter: readonly Row[] = [
   row("D1", "/status names one leader", async () => {
-    const roles = async () => (await atEach("/status")).map(({ role }) => role).sort();
+    const roles = async () => (await readAtEach("/status")).map(({ role }) => role).sort();
     await soon(roles).toEqual(["follower", "follower", "leader"]);
     await soon(async () => {
-      const all = await atEach("/status");
+      const all = await readAtEach("/status");
       const wallet = all.find((one) => one.is_leader)?.wallet_address;
       return all.map((one) => one.current_leader === wallet && one.last_leader_heartbeat > 0);
     }).toEqual([true, true, true]);
-    await shows("/status", { total_active_nodes: 3, required_votes: 2 });
+    await expectEventually("/status", { total_active_nodes: 3, required_votes: 2 });
   }),
   row("D2", "/counter has what was added", async () => {
     const { value } = await read("/counter");
@@ -51,12 +51,12 @@ export const distributedCounter: readonly Row[] = [
       value: value + 5,
       is_leader: expect.any(Boolean),
     });
-    await shows("/status", { counter_value: value + 5 }, third);
+    await expectEventually("/status", { counter_value: value + 5 }, third);
   }),
   row("D3", "a follower forwards /increment, or names the leader", async () => {
-    const asked = async () =>
-      (await ask("POST /increment?forward=false", {}, { at: await follower() })).status;
-    await soon(asked).toBe(421);
+    const postIncrement = async () =>
+      (await sendRequest("POST /increment?forward=false", {}, { at: await follower() })).status;
+    await soon(postIncrement).toBe(421);
     const { value } = await call("POST /increment", {}, { at: await follower() });
     expect(await read("/counter", third)).toMatchObject({ value });
   }),
@@ -66,12 +66,14 @@ export const distributedCounter: readonly Row[] = [
   }),
   row("D5", "/log has each increment", async () => {
     const { operation_id: index, new_value: value } = await call("POST /increment");
-    await shows(`/log?from=${index}&limit=1`, { entries: [{ index, result: value }] });
+    await expectEventually(`/log?from=${index}&limit=1`, { entries: [{ index, result: value }] });
     const operation = expect.objectContaining({ operation_id: index, new_value: value });
-    await shows("/log", { operations: expect.arrayContaining([operation]) });
+    await expectEventually("/log", { operations: expect.arrayContaining([operation]) });
   }),
   row("D6", "/health is well at every member", async () => {
-    expect(await atEach("/health")).toMatchObject(Array(3).fill({ ok: true, status: "healthy" }));
+    expect(await readAtEach("/health")).toMatchObject(
+      Array(3).fill({ ok: true, status: "healthy" }),
+    );
   }),
   row("D7", "/wallet-info names the wallet that the contract lists", async () => {
     const { address, instance_id: instanceId } = await read("/wallet-info", here);
@@ -107,7 +109,7 @@ export const distributedCounter: readonly Row[] = [
     late(async () => {
       const { lost, value, raised, mandates } = await failover();
       expect(raised.value).toBe(value + 1);
-      expect(raised.leader).not.toBe(urlOf(lost));
+      expect(raised.leader).not.toBe(getUrl(lost));
       const { voters } = mandates.find(({ reason }: Json) => reason === "no-confidence");
       expect(voters.length).toBeGreaterThanOrEqual(2);
     }),
@@ -115,7 +117,7 @@ export const distributedCounter: readonly Row[] = [
   row("D13", "all members have the same log", async () => {
     const { index } = await call("POST /increment");
     const hashes = async () =>
-      (await atEach(`/log?from=${index}&limit=1`)).map(({ entries }) => entries[0]?.hash);
+      (await readAtEach(`/log?from=${index}&limit=1`)).map(({ entries }) => entries[0]?.hash);
     await soon(hashes).not.toContain(undefined);
     expect(new Set(await hashes()).size).toBe(1);
   }),
@@ -142,7 +144,7 @@ export const distributedCounter: readonly Row[] = [
     "a member that was killed has its state again",
     late(async () => {
       const { lost, raised } = await failover();
-      await shows("/counter?consistency=local", { value: raised.value }, lost);
+      await expectEventually("/counter?consistency=local", { value: raised.value }, lost);
     }),
     elsewhere("test/cluster/cluster.test.ts", "a restart of all three keeps the value"),
   ),
@@ -155,11 +157,11 @@ export const distributedCounter: readonly Row[] = [
     "with permissions on, a call needs a token",
     late(() =>
       withPermissions(async ({ root, anna }) => {
-        const statusOf = async (headers: Json) =>
-          (await ask("GET /counter", undefined, { at: there, headers })).status;
-        await soon(() => statusOf({})).toBe(401);
-        await soon(() => statusOf({ authorization: anna })).toBe(403);
-        expect(await statusOf({ authorization: root })).toBe(200);
+        const fetchStatus = async (headers: Json) =>
+          (await sendRequest("GET /counter", undefined, { at: there, headers })).status;
+        await soon(() => fetchStatus({})).toBe(401);
+        await soon(() => fetchStatus({ authorization: anna })).toBe(403);
+        expect(await fetchStatus({ authorization: root })).toBe(200);
         expect(await read("/status", there)).toMatchObject({ counter_value: null });
       }),
     ),
@@ -171,7 +173,11 @@ export const distributedCounter: readonly Row[] = [
   ),
   row("D22", "followers share the reads; one leader at a time is the point", async () => {
     const { value } = await call("POST /increment");
-    await shows("/counter?consistency=local", { value, consistency: "local" }, await follower());
+    await expectEventually(
+      "/counter?consistency=local",
+      { value, consistency: "local" },
+      await follower(),
+    );
   }),
   row(
     "D23",
@@ -183,7 +189,7 @@ export const distributedCounter: readonly Row[] = [
     "the doctor examines a local cluster",
     async () => {
       const checks = ["local cluster", "contract"].map((check) => ({ check, result: "well" }));
-      expect(await diagnoses()).toEqual(having(...checks));
+      expect(await runDoctor()).toEqual(having(...checks));
     },
     elsewhere(
       "test/scripts/operations/doctor/local.test.ts",

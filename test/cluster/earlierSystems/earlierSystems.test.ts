@@ -12,16 +12,16 @@ import { fogCompute } from "./fogCompute.ts";
 import { lamda } from "./lamda.ts";
 import { isLate } from "./row.ts";
 import {
-  ask,
   call,
-  closeScene,
+  getUrl,
   having,
-  openScene,
   read,
+  sendRequest,
   signed,
   soon,
+  startFixture,
+  stopFixture,
   third,
-  urlOf,
 } from "./scene.ts";
 import { creator, doneJob, listen, newKey, silentWorker, withPermissions } from "./stories.ts";
 import { closeAdapters } from "./unchanged.ts";
@@ -36,11 +36,11 @@ const systems = [
 ];
 
 beforeAll(async () => {
-  await openScene();
+  await startFixture();
   // Its lease runs out while other rows are checked.
   await silentWorker();
 });
-afterAll(() => closeAdapters().finally(closeScene));
+afterAll(() => closeAdapters().finally(stopFixture));
 
 test.for(systems)("$system has each of its rows once", ({ letter, count, rows }) => {
   const ids = Array.from({ length: count }, (_, at) => `${letter}${at + 1}`);
@@ -76,7 +76,7 @@ test("only a member with SNAKE_CASE adds snake_case names to responses", async (
     expect(await read(path, third), path).toHaveProperty(name);
     expect(await read(path), path).not.toHaveProperty(name);
   }
-  const changes = await listen("/api/v1/workers/live", urlOf(third));
+  const changes = await listen("/api/v1/workers/live", getUrl(third));
   const route = "POST /api/v1/workers/register";
   const body = { capabilities: { cpu: 1, memory_mb: 64, docker: false, wasm: false } };
   expect(await call(route, signed(key, route, body), { at: third })).toMatchObject({
@@ -89,14 +89,14 @@ test("only a member with SNAKE_CASE adds snake_case names to responses", async (
 
 test("with permissions on, a route's alias grants no extra access", () =>
   withPermissions(async ({ anna }) => {
-    const filled = (route: string) =>
+    const fillParams = (route: string) =>
       route
         .replace(":address", creator.address)
         .replace(":transaction", `0x${"0".repeat(64)}`)
         .replace(/:\w+/, "1");
-    const refusalOf = async (route: string, headers: Record<string, string>) => {
+    const fetchRefusalStatus = async (route: string, headers: Record<string, string>) => {
       const body = route.startsWith("GET") ? undefined : {};
-      const { status } = await ask(filled(route), body, { headers });
+      const { status } = await sendRequest(fillParams(route), body, { headers });
       return status === 401 || status === 403 ? status : null;
     };
     for (const [headers, refused] of [
@@ -105,8 +105,8 @@ test("with permissions on, a route's alias grants no extra access", () =>
     ] as const) {
       const closed: string[] = [];
       for (const alias of aliases.filter((one) => "to" in one)) {
-        const own = await refusalOf(resolveAlias(alias, {}).to, headers);
-        expect(await refusalOf(alias.route, headers), alias.route).toBe(own);
+        const own = await fetchRefusalStatus(resolveAlias(alias, {}).to, headers);
+        expect(await fetchRefusalStatus(alias.route, headers), alias.route).toBe(own);
         if (own === refused) closed.push(alias.route);
       }
       expect(closed).toEqual(

@@ -7,27 +7,27 @@ import type { counter } from "../../../node/src/services/counter/index.ts";
 import { developer } from "../../../scripts/contracts/deploymentBook.ts";
 import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
 import {
-  ask,
   call,
   cluster,
+  expectEventually,
   frontend,
+  getUrl,
   having,
-  logOf,
   read,
-  say,
-  shows,
+  readNodeLog,
+  sendRequest,
+  sendSigned,
   soon,
   there,
   third,
-  urlOf,
 } from "./scene.ts";
 import {
   complete,
   creator,
   doneJob,
   ether,
+  expectMirrored,
   listen,
-  mirrored,
   newJob,
   newKey,
   newWorker,
@@ -35,21 +35,21 @@ import {
   passSeconds,
   transact,
 } from "./stories.ts";
-import { adapterOf } from "./unchanged.ts";
+import { getAdapterClient } from "./unchanged.ts";
 
 const tokens = (count: number) => `${BigInt(count) * ether}`;
 const account = `/api/tokenomics/balance?address=${developer}`;
 
-/** Members hold nobody's key: they answer the transactions, and the client's wallet sends them. */
+/** Members hold nobody's key: they return the transactions, and the client's wallet sends them. */
 async function act(what: string, body: object): Promise<void> {
   await transact(...(await call(`POST /api/tokenomics/${what}`, body)).toSign);
 }
 
 const staked = once(async () => {
-  await shows("/api/tokenomics/stats", { supply: tokens(1_000_000) });
+  await expectEventually("/api/tokenomics/stats", { supply: tokens(1_000_000) });
   await act("stake", { amount: tokens(201_000) });
   await act("unstake", { amount: tokens(1_000) });
-  await shows(account, { cooling: tokens(1_000) });
+  await expectEventually(account, { cooling: tokens(1_000) });
   await passSeconds(1);
 });
 
@@ -60,7 +60,7 @@ const proposed = once(async () => {
     description: "a gift",
     calls: [{ to: developer }],
   });
-  await shows("/api/tokenomics/proposals", [{ description: "a gift" }]);
+  await expectEventually("/api/tokenomics/proposals", [{ description: "a gift" }]);
   return (await read("/api/tokenomics/proposals"))[0].id as string;
 });
 
@@ -78,7 +78,7 @@ export const fogCompute: readonly Row[] = [
     expect((await read("/openapi.json")).paths).toHaveProperty(["/api/scheduler/jobs", "post"]);
   }),
   row("F3", "its frontend may write, and other pages may not", async () => {
-    const from = (origin: string) => ask("POST /increment", {}, { headers: { origin } });
+    const from = (origin: string) => sendRequest("POST /increment", {}, { headers: { origin } });
     const { answer } = await from(frontend);
     expect(await from("http://localhost:3001")).toMatchObject({ status: 403 });
     expect(await read("/counter")).toMatchObject({ value: answer.value });
@@ -94,29 +94,32 @@ export const fogCompute: readonly Row[] = [
     elsewhere("test/cluster/console.test.ts", "the console fails over to another member"),
   ),
   row("F5", "PostgreSQL has the workers", async () => {
-    await mirrored("workers", (await doneJob()).address, { jobs_completed: "1" });
+    await expectMirrored("workers", (await doneJob()).address, { jobs_completed: "1" });
   }),
   row("F6", "the dashboard sums up all services", async () => {
     await doneJob();
     const [jobs, workers] = [await read("/api/jobs"), await read("/api/scheduler/nodes")];
     const services = { jobs: { jobs: jobs.length }, workers: { workers: workers.length } };
-    await shows("/api/dashboard/stats", { status: { members: 3 }, services });
+    await expectEventually("/api/dashboard/stats", { status: { members: 3 }, services });
   }),
   row("F7", "deploying a mixnode has a member relay", async () => {
     const member = (await read("/status")).node.wallet;
     await call("POST /api/betanet/deploy", { member, relays: false });
-    await shows("/api/betanet/status", having({ member, relays: false }));
-    const client = await adapterOf("creator");
+    await expectEventually("/api/betanet/status", having({ member, relays: false }));
+    const client = await getAdapterClient("creator");
     await client.call("POST /api/betanet/deploy", { node_type: "mixnode", region: "eu-west" });
-    await shows("/api/betanet/status", having({ member, relays: true, region: "eu-west" }));
-    expect(await ask("POST /api/betanet/deploy", { node_type: "mixnode" })).toMatchObject({
+    await expectEventually(
+      "/api/betanet/status",
+      having({ member, relays: true, region: "eu-west" }),
+    );
+    expect(await sendRequest("POST /api/betanet/deploy", { node_type: "mixnode" })).toMatchObject({
       status: 409,
     });
   }),
   row("F9", "an account's balance is the chain's", async () => {
     await staked();
     // The token's events are read apart from those of the stakes, and may come later.
-    await shows(account, { balance: tokens(799_000) });
+    await expectEventually(account, { balance: tokens(799_000) });
   }),
   row("F10", "staking and unstaking move the stake", async () => {
     await staked();
@@ -133,7 +136,7 @@ export const fogCompute: readonly Row[] = [
     const id = await proposed();
     await passSeconds(2);
     await act("vote", { proposal_id: id, support: "for" });
-    await shows(`/api/v1/governance/proposals/${id}`, {
+    await expectEventually(`/api/v1/governance/proposals/${id}`, {
       voters: [{ side: "for", weight: tokens(200_000) }],
     });
   }),
@@ -181,16 +184,16 @@ export const fogCompute: readonly Row[] = [
         [{ status: "pending" }, { status: "open" }],
         [{ status: "cancelled" }, { status: "cancelled" }],
       ] as const) {
-        await say(creator.key, `PATCH ${path}`, body);
+        await sendSigned(creator.key, `PATCH ${path}`, body);
         expect(await read(path)).toMatchObject(expected);
       }
-      await say(creator.key, `DELETE ${other}`);
+      await sendSigned(creator.key, `DELETE ${other}`);
       expect(await read(other)).toMatchObject({ status: "cancelled" });
     },
     async () => {
-      const [client, jobs] = [await adapterOf("creator"), "/api/scheduler/jobs"];
-      const wanted = { name: "sums", sla_tier: "platinum", cpu_required: 64, memory_required: 8 };
-      const { jobId, ...posted } = await client.call(`POST ${jobs}`, wanted);
+      const [client, jobs] = [await getAdapterClient("creator"), "/api/scheduler/jobs"];
+      const request = { name: "sums", sla_tier: "platinum", cpu_required: 64, memory_required: 8 };
+      const { jobId, ...posted } = await client.call(`POST ${jobs}`, request);
       expect(posted).toMatchObject({ success: true, status: "pending", ignored: ["name"] });
       expect((await client.call(`GET ${jobs}?status=pending`)).jobs).toEqual(having({ id: jobId }));
       await client.call(`PATCH ${jobs}/${jobId}`, { status: "paused" });
@@ -207,17 +210,17 @@ export const fogCompute: readonly Row[] = [
   row("F16", "compute nodes have their load and trust", async () => {
     const worker = await newWorker();
     const id = await newJob(worker);
-    const { fence } = await say(worker.key, `POST /api/v1/jobs/${id}/claim`);
+    const { fence } = await sendSigned(worker.key, `POST /api/v1/jobs/${id}/claim`);
     const node = { id: worker.address, cpu: 4, memory: 4, trust: 0.5 };
     expect(await read("/api/scheduler/nodes")).toEqual(having({ ...node, load: 0.25 }));
-    await say(worker.key, `PUT /api/jobs/${id}/status`, { status: "open", fence });
+    await sendSigned(worker.key, `PUT /api/jobs/${id}/status`, { status: "open", fence });
     expect(await read("/api/scheduler/nodes")).toEqual(having({ ...node, load: 0 }));
   }),
   row("F17", "NSGA-II places jobs once an operator chooses it", async () => {
     await call("PUT /api/v1/placement", { jobs: "pareto" });
     const worker = await newWorker({}, { takesOffers: true });
     const id = await newJob(worker);
-    await shows(
+    await expectEventually(
       `/api/v1/jobs/${id}/events`,
       having({ event: "offered", reason: expect.stringMatching(/^pareto: /) }),
     );
@@ -229,19 +232,19 @@ export const fogCompute: readonly Row[] = [
       "/api/idle-compute/devices",
       { cpu: 2, memory_mb: 512, docker: false, wasm: true },
     ];
-    await say(key, `POST ${devices}`, { capabilities });
+    await sendSigned(key, `POST ${devices}`, { capabilities });
     expect(await read(devices)).toEqual(having({ address, free: false }));
-    await say(key, `POST ${devices}/${address}/heartbeat`, { free: true });
+    await sendSigned(key, `POST ${devices}/${address}/heartbeat`, { free: true });
     expect(await read(`${devices}/${address}`)).toMatchObject({ free: true });
     expect(await read("/api/idle-compute/stats")).toMatchObject({ free: 1 });
-    await say(key, `DELETE ${devices}/${address}`);
-    await shows(`${devices}/${address}`, { status: 404 });
+    await sendSigned(key, `DELETE ${devices}/${address}`);
+    await expectEventually(`${devices}/${address}`, { status: 404 });
   }),
   row(
     "F19",
     "a device works only while its owner does not need it",
     async () => {
-      const [phone, devices] = [await adapterOf("device"), "/api/idle-compute/devices"];
+      const [phone, devices] = [await getAdapterClient("device"), "/api/idle-compute/devices"];
       const path = `${devices}/${phone.address}`;
       const itself = { device_id: "p1", device_type: "android", cpu_cores: 8, memory_mb: 2_048 };
       await phone.call(`POST ${devices}`, { ...itself, battery_percent: 80, is_charging: true });
@@ -255,7 +258,7 @@ export const fogCompute: readonly Row[] = [
         status: 409,
       });
       await phone.call(`DELETE ${devices}/p1`);
-      await shows(path, { status: 404 });
+      await expectEventually(path, { status: 404 });
     },
     elsewhere(
       "test/scripts/operations/worker/device/policy.test.ts",
@@ -277,7 +280,7 @@ export const fogCompute: readonly Row[] = [
     leftOut("a VPN out of an enclave is an open proxy; oblivious calls reach the cluster"),
   ),
   row("F22", "the network's statistics count both peers", () =>
-    shows("/api/p2p/stats", { peers: 2, connected: 2 }),
+    expectEventually("/api/p2p/stats", { peers: 2, connected: 2 }),
   ),
   row(
     "F23",
@@ -285,7 +288,7 @@ export const fogCompute: readonly Row[] = [
     leftOut("servers have no radio, and members need one attested transport"),
   ),
   row("F24", "a benchmark obeys its parameters, or refuses them", async () => {
-    const client = await adapterOf("creator");
+    const client = await getAdapterClient("creator");
     const start = (body: object) => client.ask("POST /api/benchmarks/start", body);
     expect(await start({ concurrency: 500 })).toMatchObject({ status: 400 });
     const { answer } = await start({ type: "stress", duration: 60, concurrency: 2 });
@@ -294,7 +297,7 @@ export const fogCompute: readonly Row[] = [
     await soon(keys).toMatchObject({ count: "2" });
     expect([answer.lastsMs, (await start({})).status]).toEqual([60_000, 409]);
     expect(await client.call("POST /api/benchmarks/stop")).toEqual({ stopped: answer.id });
-    await shows("/api/benchmarks/data", { running: null, last: { id: answer.id } });
+    await expectEventually("/api/benchmarks/data", { running: null, last: { id: answer.id } });
   }),
   row(
     "F25",
@@ -306,7 +309,7 @@ export const fogCompute: readonly Row[] = [
     ),
   ),
   row("F26", "its variables configure a node", async () => {
-    expect(logOf(third)).toContain("API_HOST: read as HTTP_HOST");
+    expect(readNodeLog(third)).toContain("API_HOST: read as HTTP_HOST");
     const { value } = await call(
       "POST /increment",
       {},
@@ -335,7 +338,7 @@ export const fogCompute: readonly Row[] = [
     "a node serves behind a proxy, and with TLS",
     async () => {
       const from = async (client: string) =>
-        (await fetch(`${urlOf(third)}/status`, { headers: { "x-forwarded-for": client } })).status;
+        (await fetch(`${getUrl(third)}/status`, { headers: { "x-forwarded-for": client } })).status;
       const burst = (clientOf: (nth: number) => string) =>
         Promise.all(Array.from({ length: 30 }, (_, nth) => from(clientOf(nth))));
       expect(await burst((nth) => `192.0.2.${nth}`)).not.toContain(429);
@@ -347,7 +350,9 @@ export const fogCompute: readonly Row[] = [
     "F31",
     "a control panel shows it all",
     async () => {
-      const { answer } = await ask("GET /", undefined, { headers: { accept: "text/html" } });
+      const { answer } = await sendRequest("GET /", undefined, {
+        headers: { accept: "text/html" },
+      });
       const files = [...answer.matchAll(/"(console\/[\w.]+)"/g)].map(([, file]) => `/${file}`);
       expect(files).toContain("/console/app.js");
       for (const file of files) expect(await read(file)).not.toBe("");

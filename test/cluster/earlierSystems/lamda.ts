@@ -9,49 +9,49 @@ import { developer } from "../../../scripts/contracts/deploymentBook.ts";
 import { reputationBookCreation } from "../../../scripts/contracts/reputationBook.ts";
 import { elsewhere, late, once, type Row, row } from "./row.ts";
 import {
-  ask,
-  atEach,
   call,
   chain,
+  expectEventually,
+  getUrl,
   having,
   here,
   type Json,
   leader,
-  logOf,
   pluck,
   read,
+  readAtEach,
+  readNodeLog,
   reputationBook,
-  say,
   secondChain,
-  shows,
+  sendRequest,
+  sendSigned,
   signed,
   soon,
   there,
   third,
-  urlOf,
 } from "./scene.ts";
 import {
   cid,
   creator,
-  diagnoses,
   doneJob,
   ether,
-  mirrored,
+  expectMirrored,
   newJob,
   newWorker,
   paidJob,
   registerOnChain,
   requireDatabase,
+  runDoctor,
   silentWorker,
   upload,
 } from "./stories.ts";
-import { adapterOf, unchangedWorker } from "./unchanged.ts";
+import { getAdapterClient, unchangedWorker } from "./unchanged.ts";
 
 /** The cluster writes nothing there before its wallet has coins. */
 const openBook = once(async () => {
-  const walletOf = async () => (await call("POST /api/v1/reputation/wallet")).wallet;
-  await soon(walletOf).not.toBeNull();
-  const terms = { chainId: 4_242, owner: developer, writer: await walletOf() };
+  const fetchWallet = async () => (await call("POST /api/v1/reputation/wallet")).wallet;
+  await soon(fetchWallet).not.toBeNull();
+  const terms = { chainId: 4_242, owner: developer, writer: await fetchWallet() };
   // Without the salt, which is for the factory.
   const data = Hex.slice(reputationBookCreation(terms, currentBuild).data, 32);
   await secondChain.rpc("eth_sendTransaction", [{ from: developer, data }]);
@@ -59,10 +59,10 @@ const openBook = once(async () => {
   await secondChain.rpc("anvil_setBalance", [terms.writer, Hex.fromNumber(ether)]);
 });
 
-async function inBook(worker: string) {
+async function readReputation(worker: string) {
   const getter = AbiFunction.fromAbi(reputationBookAbi, "reputationOf");
-  const asked = { to: reputationBook, data: AbiFunction.encodeData(getter, [worker as Hex.Hex]) };
-  return AbiFunction.decodeResult(getter, await secondChain.rpc("eth_call", [asked, "latest"]));
+  const request = { to: reputationBook, data: AbiFunction.encodeData(getter, [worker as Hex.Hex]) };
+  return AbiFunction.decodeResult(getter, await secondChain.rpc("eth_call", [request, "latest"]));
 }
 
 const query = (what: string, body: object): Promise<Json> =>
@@ -84,15 +84,17 @@ export const lamda: readonly Row[] = [
   ),
   row("L3", "a confirmed job is counted on the other chain", async () => {
     const [{ address }] = [await paidJob(), await openBook()];
-    await soon(() => inBook(address)).toMatchObject({ score: 520, jobsCompleted: 1n });
+    await soon(() => readReputation(address)).toMatchObject({ score: 520, jobsCompleted: 1n });
   }),
   row("L4", "each member is a gateway to the same data", async () => {
     const { id } = await paidJob();
-    expect(await atEach(`/api/jobs/${id}`)).toMatchObject(Array(3).fill({ status: "confirmed" }));
+    expect(await readAtEach(`/api/jobs/${id}`)).toMatchObject(
+      Array(3).fill({ status: "confirmed" }),
+    );
   }),
   row("L5", "PostgreSQL gets its tables and rows by itself", async () => {
     const { id, address } = await paidJob();
-    await mirrored("jobs", id, { worker: address, reward: `${ether}` });
+    await expectMirrored("jobs", id, { worker: address, reward: `${ether}` });
   }),
   row(
     "L6",
@@ -101,7 +103,7 @@ export const lamda: readonly Row[] = [
   ),
   row("L7", "the two chains are different ones", async () => {
     const [{ address }] = [await doneJob(), await openBook()];
-    await soon(() => inBook(address)).toMatchObject({ jobsCompleted: 1n, jobsFailed: 1n });
+    await soon(() => readReputation(address)).toMatchObject({ jobsCompleted: 1n, jobsFailed: 1n });
     const { id } = (await read("/status")).chain;
     expect(Number(await secondChain.rpc("eth_chainId", []))).not.toBe(id);
   }),
@@ -117,12 +119,12 @@ export const lamda: readonly Row[] = [
     "L10",
     "its variables work, or a warning names ours",
     async () => {
-      expect(logOf(third)).toContain("NATS_URL: ignored; ");
+      expect(readNodeLog(third)).toContain("NATS_URL: ignored; ");
     },
     elsewhere("test/node/config/aliases.test.ts", "gets one warning"),
   ),
   row("L11", "services are switched off one by one", async () => {
-    expect(await ask("GET /flags")).toMatchObject({ status: 404 });
+    expect(await sendRequest("GET /flags")).toMatchObject({ status: 404 });
     const { services } = await read("/health?verbose");
     expect([services.includes("jobs"), services.includes("flags")]).toEqual([true, false]);
   }),
@@ -141,21 +143,21 @@ export const lamda: readonly Row[] = [
   ),
   row("L14", "/api/nodes finds providers by GPU, its memory in GB, and reputation", async () => {
     const { address } = await newWorker({ gpu_model: "RTX 4090", vram_mb: 24_576 });
-    const wanted = { gpuModel: "RTX 4090", minVram: 24, minReputation: 500, limit: 5, offset: 0 };
-    expect(await query("nodes", wanted)).toMatchObject([{ address, vram: 24 }]);
+    const filter = { gpuModel: "RTX 4090", minVram: 24, minReputation: 500, limit: 5, offset: 0 };
+    expect(await query("nodes", filter)).toMatchObject([{ address, vram: 24 }]);
     for (const more of [{ minVram: 25 }, { minReputation: 501 }, { offset: 1 }]) {
-      expect(await query("nodes", { ...wanted, ...more })).toEqual([]);
+      expect(await query("nodes", { ...filter, ...more })).toEqual([]);
     }
     expect(await read(`/api/nodes/${address}`)).toMatchObject({ address, isOnline: true });
-    expect(await ask(`GET /api/nodes/${creator.address}`)).toMatchObject({ status: 404 });
+    expect(await sendRequest(`GET /api/nodes/${creator.address}`)).toMatchObject({ status: 404 });
   }),
   row("L15", "/api/jobs finds jobs by renter, provider and status", async () => {
     const { id, address } = await doneJob();
-    const wanted = { renter: creator.address, provider: address, status: "completed" };
-    expect(await query("jobs", { ...wanted, limit: 5, offset: 0 })).toMatchObject([{ id }]);
-    expect(await query("jobs", { ...wanted, renter: address })).toEqual([]);
-    const client = await adapterOf("creator");
-    expect(await client.call("POST /api/jobs/query", wanted)).toEqual(having({ id }));
+    const filter = { renter: creator.address, provider: address, status: "completed" };
+    expect(await query("jobs", { ...filter, limit: 5, offset: 0 })).toMatchObject([{ id }]);
+    expect(await query("jobs", { ...filter, renter: address })).toEqual([]);
+    const client = await getAdapterClient("creator");
+    expect(await client.call("POST /api/jobs/query", filter)).toEqual(having({ id }));
     expect(await pluck("/api/jobs", "id")).toContain(id);
   }),
   row(
@@ -165,12 +167,12 @@ export const lamda: readonly Row[] = [
       const worker = await newWorker();
       const id = await newJob(worker);
       const route = `PUT /api/jobs/${id}/status`;
-      const { fence } = await say(worker.key, route, { status: "preparing" });
-      const refusalOf = async (body: object) =>
-        (await ask(route, signed(worker.key, route, body))).status;
-      expect(await refusalOf({ status: "paused" })).toBe(403);
-      expect(await refusalOf({ status: "running", fence: fence + 1 })).toBe(409);
-      expect(await refusalOf({ status: "flying" })).toBe(409);
+      const { fence } = await sendSigned(worker.key, route, { status: "preparing" });
+      const fetchStatus = async (body: object) =>
+        (await sendRequest(route, signed(worker.key, route, body))).status;
+      expect(await fetchStatus({ status: "paused" })).toBe(403);
+      expect(await fetchStatus({ status: "running", fence: fence + 1 })).toBe(409);
+      expect(await fetchStatus({ status: "flying" })).toBe(409);
       expect(await call(route, { status: "expired" })).toMatchObject({ status: "preparing" });
       for (const [{ key }, body, status] of [
         [worker, { status: "running", fence }, "running"],
@@ -179,12 +181,12 @@ export const lamda: readonly Row[] = [
         [worker, { status: "completed", fence, result: [cid], exit_code: 0 }, "submitted"],
         [creator, { status: "confirmed", quality: 80 }, "confirmed"],
       ] as const) {
-        await say(key, route, body);
+        await sendSigned(key, route, body);
         expect(await read(`/api/jobs/${id}`)).toMatchObject({ status });
       }
     },
     async () => {
-      const [owner, provider] = [await adapterOf("creator"), await unchangedWorker()];
+      const [owner, provider] = [await getAdapterClient("creator"), await unchangedWorker()];
       const { id } = await owner.call("POST /api/v1/jobs", { asset_cid: cid });
       for (const [client, body, status] of [
         [provider, { status: "running" }, "running"],
@@ -222,8 +224,8 @@ export const lamda: readonly Row[] = [
     ]);
   }),
   row("L19", "logs name their part, and transactions are listed and counted", async () => {
-    expect(logOf(await leader())).toMatch(/^\{.*"part":"\w+"/m);
-    const metrics = (await atEach("/metrics")).join("\n");
+    expect(readNodeLog(await leader())).toMatch(/^\{.*"part":"\w+"/m);
+    const metrics = (await readAtEach("/metrics")).join("\n");
     expect(metrics).toMatch(/^dstack_cluster_chain_transactions_total\{.*outcome=.*\} [1-9]/m);
     const { hash } = (await read("/transactions")).find(({ outcome }: Json) => outcome === "mined");
     const { wallet: from } = (await read("/status")).node;
@@ -236,13 +238,13 @@ export const lamda: readonly Row[] = [
     "L20",
     "input is validated, and clients are limited",
     async () => {
-      const { status, answer } = await ask("POST /api/nodes/query", { minVram: "much" });
+      const { status, answer } = await sendRequest("POST /api/nodes/query", { minVram: "much" });
       expect([status, answer.detail]).toEqual([400, expect.stringContaining("minVramMb")]);
       const burst = async () => {
-        const answers = await Promise.all(
-          Array.from({ length: 30 }, () => fetch(`${urlOf(third)}/status`)),
+        const responses = await Promise.all(
+          Array.from({ length: 30 }, () => fetch(`${getUrl(third)}/status`)),
         );
-        return answers.map((one) => `${one.status} ${one.headers.get("retry-after")}`);
+        return responses.map((one) => `${one.status} ${one.headers.get("retry-after")}`);
       };
       await soon(burst).toContain("429 1");
     },
@@ -265,7 +267,7 @@ export const lamda: readonly Row[] = [
     "the doctor examines chain and database",
     async () => {
       const checks = ["contract", "database"].map((check) => ({ check, result: "well" }));
-      expect(await diagnoses(requireDatabase().url)).toEqual(having(...checks));
+      expect(await runDoctor(requireDatabase().url)).toEqual(having(...checks));
     },
     elsewhere(
       "test/scripts/operations/doctor/database.test.ts",
@@ -287,7 +289,7 @@ export const lamda: readonly Row[] = [
         isOnline: false,
         lastSeen: expect.stringMatching(/Z$/),
       };
-      await shows(`/api/nodes/${address}`, offline);
+      await expectEventually(`/api/nodes/${address}`, offline);
       expect(await pluck("/api/nodes", "address")).not.toContain(address);
       expect(await pluck("/api/nodes?online_only=false", "address")).toContain(address);
     }),

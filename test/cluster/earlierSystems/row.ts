@@ -5,8 +5,8 @@ export type Check = () => Promise<unknown>;
 export type Elsewhere = { readonly file: string; readonly title: string };
 export type LeftOut = { readonly reason: string };
 
-type Way = Check | Elsewhere | LeftOut;
-export type Row = readonly [id: string, sentence: string, Way, ...Way[]];
+type Evidence = Check | Elsewhere | LeftOut;
+export type Row = readonly [id: string, sentence: string, Evidence, ...Evidence[]];
 
 export const row = (...parts: Row): Row => parts;
 export const elsewhere = (file: string, title: string): Elsewhere => ({ file, title });
@@ -22,11 +22,11 @@ export function late(check: Check): Check {
 
 export const isLate = ([, , ...ways]: Row): boolean => ways.some((way) => lateChecks.has(way));
 
-/** For a story that several rows look at. It happens when the first of them needs it. */
-export function once<Result>(story: () => Promise<Result>): () => Promise<Result> {
-  let told: Promise<Result> | undefined;
+/** Runs a scenario that several rows share, when the first of them needs it. */
+export function once<Result>(scenario: () => Promise<Result>): () => Promise<Result> {
+  let result: Promise<Result> | undefined;
   return () => {
-    told ??= story();
-    return told;
+    result ??= scenario();
+    return result;
   };
 }

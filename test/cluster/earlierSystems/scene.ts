@@ -35,7 +35,7 @@ export const frontend = "http://localhost:3000";
 /** The third node has the earlier systems' settings. Clients call the first, and look at the second. */
 export const [here, there, third] = [0, 1, 2];
 
-export async function openScene(): Promise<void> {
+export async function startFixture(): Promise<void> {
   dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
   const postgres = findPostgres();
   if (typeof postgres !== "string") database = createServer(postgres, await freePort());
@@ -52,8 +52,8 @@ export async function openScene(): Promise<void> {
   const basePort = await findBasePort(3);
   cluster = await startCluster({ dataDir, nodeCount: 3, basePort, nodeEnvironment, adaptNode });
   // As `start` does.
-  await followGovernance(cluster, urlOf(here));
-  await followDeploymentBook(cluster, urlOf(here));
+  await followGovernance(cluster, getUrl(here));
+  await followDeploymentBook(cluster, getUrl(here));
 }
 
 const adaptNode: AdaptNode = (number, command) => {
@@ -77,24 +77,28 @@ const adaptNode: AdaptNode = (number, command) => {
   return { ...command, env, args: [...command.args, "--web-port", HTTP_PORT] };
 };
 
-export async function closeScene(): Promise<void> {
+export async function stopFixture(): Promise<void> {
   await cluster?.stop();
   await Promise.all([secondChain?.stop(), database?.throwAway()]);
   if (dataDir !== undefined) await rm(dataDir, { recursive: true, force: true });
 }
 
-export const urlOf = (position: number): string => cluster.nodes[position]?.url ?? "";
+export const getUrl = (position: number): string => cluster.nodes[position]?.url ?? "";
 export const logDir = (): string => join(dataDir ?? "", "own-logs");
-export const logOf = (position: number): string =>
+export const readNodeLog = (position: number): string =>
   readFileSync(cluster.nodes[position]?.logFile ?? "", "utf8");
 export const chain = () => createRpcEndpoint(cluster.rpcUrl, 0, 30_000);
 
-/** Answers are read as their clients read them: without types. */
+/** Responses are untyped, as they are for these clients. */
 export type Json = ReturnType<typeof JSON.parse>;
 type Options = { readonly at?: number; readonly headers?: Readonly<Record<string, string>> };
 
-/** Asks again while the member is busy or has no leader. A call still counts once. */
-export async function ask(route: string, body?: object, { at = here, headers }: Options = {}) {
+/** Retries while the member is busy or has no leader. A call still counts once. */
+export async function sendRequest(
+  route: string,
+  body?: object,
+  { at = here, headers }: Options = {},
+) {
   const [method = "", path = ""] = route.split(" ");
   const json = { "content-type": "application/json", "idempotency-key": randomUUID() };
   const request = {
@@ -103,7 +107,7 @@ export async function ask(route: string, body?: object, { at = here, headers }: 
     body: body ? JSON.stringify(body) : null,
   };
   for (let left = 120; ; left -= 1) {
-    const response = await fetch(urlOf(at) + path, request);
+    const response = await fetch(getUrl(at) + path, request);
     const { status } = response;
     const text = await response.text();
     const isJson = response.headers.get("content-type")?.includes("json") === true;
@@ -113,9 +117,9 @@ export async function ask(route: string, body?: object, { at = here, headers }: 
   }
 }
 
-/** @returns the answer, which must be a success */
+/** @returns the response, which must be a success */
 export async function call(route: string, body?: object, options: Options = {}): Promise<Json> {
-  const { status, answer } = await ask(route, body, options);
+  const { status, answer } = await sendRequest(route, body, options);
   expect(status, `${route}: ${JSON.stringify(answer)}`).toBeLessThan(300);
   return answer;
 }
@@ -131,16 +135,16 @@ export function signed(key: string, route: string, body: object = {}) {
   return signCall(key, cluster.deployment, { route, body, nonce });
 }
 
-export const say = (key: string, route: string, body: object = {}): Promise<Json> =>
+export const sendSigned = (key: string, route: string, body: object = {}): Promise<Json> =>
   call(route, signed(key, route, body));
 
-export const soon = <Value>(look: () => Value) => expect.poll(look, { interval: 100 });
+export const soon = <Value>(probe: () => Value) => expect.poll(probe, { interval: 100 });
 
 /** Waits until another member shows this. */
-export async function shows(path: string, expected: object, at = there): Promise<void> {
-  await soon(async () => (await ask(`GET ${path}`, undefined, { at })).answer).toMatchObject(
-    expected,
-  );
+export async function expectEventually(path: string, expected: object, at = there): Promise<void> {
+  await soon(
+    async () => (await sendRequest(`GET ${path}`, undefined, { at })).answer,
+  ).toMatchObject(expected);
 }
 
 /** Matches a list that has such items among others. */
@@ -150,10 +154,10 @@ export const having = (...items: readonly object[]): object =>
 export const pluck = async (path: string, name: string): Promise<Json[]> =>
   (await read(path)).map((item: Json) => item[name]);
 
-export const atEach = (path: string): Promise<Json[]> =>
+export const readAtEach = (path: string): Promise<Json[]> =>
   Promise.all([here, there, third].map((at) => read(path, at)));
 
 export async function leader(): Promise<number> {
-  const endpoint = await leaderSeenBy(urlOf(here));
+  const endpoint = await leaderSeenBy(getUrl(here));
   return cluster.nodes.findIndex(({ url }) => url === endpoint);
 }

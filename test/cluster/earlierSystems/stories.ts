@@ -19,21 +19,21 @@ import { settleJob } from "../../../scripts/operations/jobs/settleJob.ts";
 import { openMarket } from "../../../scripts/operations/worker/market.ts";
 import { once } from "./row.ts";
 import {
-  ask,
   call,
   chain,
   cluster,
   database,
+  expectEventually,
+  getUrl,
   having,
   here,
   type Json,
   leader,
   read,
-  say,
-  shows,
+  sendRequest,
+  sendSigned,
   soon,
   there,
-  urlOf,
 } from "./scene.ts";
 
 export const ether = 10n ** 18n;
@@ -51,7 +51,7 @@ export const creator = newKey();
 /** By default it gets no offers, so that a row alone decides what happens to its jobs. */
 export async function newWorker(capabilities: object = {}, { takesOffers = false } = {}) {
   const worker = newKey();
-  await say(worker.key, "POST /api/v1/workers/register", {
+  await sendSigned(worker.key, "POST /api/v1/workers/register", {
     capabilities: { cpu: 4, memory_mb: 4_096, docker: false, wasm: true, ...capabilities },
     contact: "ann@example.org",
     when_idle: !takesOffers,
@@ -73,34 +73,40 @@ export async function newJob(
   more: object = {},
   route = "POST /api/v1/jobs",
 ): Promise<string> {
-  await shows("/api/v1/events/summary/stats", { chainTime: { block: expect.any(Number) } });
-  return (await say(creator.key, route, { ...description, provider: provider.address, ...more }))
-    .id;
+  await expectEventually("/api/v1/events/summary/stats", {
+    chainTime: { block: expect.any(Number) },
+  });
+  return (
+    await sendSigned(creator.key, route, { ...description, provider: provider.address, ...more })
+  ).id;
 }
 
 export async function complete({ key }: Worker, id: string): Promise<void> {
-  const { fence } = await say(key, `POST /api/v1/jobs/${id}/claim`);
-  await say(key, `POST /api/v1/jobs/${id}/complete`, { fence, result: [cid], exit_code: 0 });
+  const { fence } = await sendSigned(key, `POST /api/v1/jobs/${id}/claim`);
+  await sendSigned(key, `POST /api/v1/jobs/${id}/complete`, { fence, result: [cid], exit_code: 0 });
 }
 
-/** A verified worker has failed one job, and done another to its creator's liking. */
+/** A verified worker has failed one job, and completed another that its creator confirmed. */
 export const doneJob = once(async () => {
   const worker = await newWorker();
   await call(`POST /api/v1/workers/${worker.address}/verify`);
   const [failed, id] = [await newJob(worker), await newJob(worker, { min_reputation: 123 })];
-  const { fence } = await say(worker.key, `POST /api/v1/jobs/${failed}/claim`);
-  await say(worker.key, `POST /api/v1/jobs/${failed}/fail`, { fence, error: "out of memory" });
-  await say(creator.key, `POST /api/v1/jobs/${id}/assign`, { worker: worker.address });
+  const { fence } = await sendSigned(worker.key, `POST /api/v1/jobs/${failed}/claim`);
+  await sendSigned(worker.key, `POST /api/v1/jobs/${failed}/fail`, {
+    fence,
+    error: "out of memory",
+  });
+  await sendSigned(creator.key, `POST /api/v1/jobs/${id}/assign`, { worker: worker.address });
   await complete(worker, id);
-  await say(creator.key, `POST /api/v1/jobs/${id}/confirm`, { quality: 95 });
+  await sendSigned(creator.key, `POST /api/v1/jobs/${id}/confirm`, { quality: 95 });
   return { ...worker, id };
 });
 
-/** Registers, and is never heard again. */
+/** Registers, and never sends a heartbeat. */
 export const silentWorker = once(() => newWorker({ gpu_model: "T4", vram_mb: 16_384 }));
 
 export async function upload(text: string): Promise<string> {
-  const response = await fetch(`${urlOf(here)}/api/v1/content`, { method: "POST", body: text });
+  const response = await fetch(`${getUrl(here)}/api/v1/content`, { method: "POST", body: text });
   return ((await response.json()) as Json).cid;
 }
 
@@ -118,7 +124,7 @@ export async function registerOnChain(gpuModel: string, vramMb: number) {
   const register = AbiFunction.fromAbi(jobBookAbi, "registerWorker");
   const data = AbiFunction.encodeData(register, [capabilities, ""]);
   await (await accountFor(worker)).send("register", { to: jobBook(), data });
-  await shows(`/api/nodes/${worker.address}`, { gpuModel });
+  await expectEventually(`/api/nodes/${worker.address}`, { gpuModel });
   return worker;
 }
 
@@ -126,19 +132,23 @@ export async function registerOnChain(gpuModel: string, vramMb: number) {
 export const paidJob = once(async () => {
   const worker = await registerOnChain("H100", 81_920);
   const [account, inputCid] = [await accountFor(creator), await upload("input\n")];
-  const wanted = { ...description, requirements: { cpu: 1, memory_mb: 64, gpu_model: "H100" } };
-  const descriptionHash = Hash.keccak256(Hex.fromString(sortedJson(wanted)));
-  const terms = { reward: ether, deadline: wanted.deadline, reviewSeconds: 3_600 };
+  const jobSpec = { ...description, requirements: { cpu: 1, memory_mb: 64, gpu_model: "H100" } };
+  const descriptionHash = Hash.keccak256(Hex.fromString(sortedJson(jobSpec)));
+  const terms = { reward: ether, deadline: jobSpec.deadline, reviewSeconds: 3_600 };
   const id = await fundJob(account, jobBook(), { ...terms, descriptionHash, inputCid });
-  await shows(`/api/jobs/${id}`, { status: "open" });
-  await call(`POST /api/v1/jobs/${id}/description`, wanted);
-  await say(worker.key, "POST /api/v1/workers/heartbeat");
-  await shows(`/api/jobs/${id}`, { status: "assigned", worker: worker.address });
+  await expectEventually(`/api/jobs/${id}`, { status: "open" });
+  await call(`POST /api/v1/jobs/${id}/description`, jobSpec);
+  await sendSigned(worker.key, "POST /api/v1/workers/heartbeat");
+  await expectEventually(`/api/jobs/${id}`, { status: "assigned", worker: worker.address });
   const offered = await read(`/api/v1/jobs/available?worker=${worker.address}`);
   await complete(worker, id);
-  await say(creator.key, `PUT /api/jobs/${id}/status`, { status: "confirmed", quality: 95 });
+  await sendSigned(creator.key, `PUT /api/jobs/${id}/status`, { status: "confirmed", quality: 95 });
   const before = await createAccount(worker.key, chain()).balance();
-  const market = await openMarket({ members: [urlOf(there)], signer: creator.key, contract: null });
+  const market = await openMarket({
+    members: [getUrl(there)],
+    signer: creator.key,
+    contract: null,
+  });
   await settleJob({ market, account, rpc: chain(), book: jobBook() }, id);
   const earned = (await createAccount(worker.key, chain()).balance()) - before;
   return { ...worker, id, inputCid, offered, earned };
@@ -163,13 +173,13 @@ export async function passSeconds(seconds: number): Promise<void> {
 
 export const image = `shop@sha256:${"4f".repeat(32)}`;
 
-export function order(name: "deploy" | "setReplicas" | "remove", ...args: unknown[]) {
+export function callDeploymentBook(name: "deploy" | "setReplicas" | "remove", ...args: unknown[]) {
   const data = AbiFunction.encodeData(AbiFunction.fromAbi(deploymentBookAbi, name), args as never);
   return transact({ to: developmentBookCreation(cluster.deployment.contract).address, data });
 }
 
 /** @returns the messages, which grow until the test ends */
-export async function listen(path: string, url = urlOf(there)): Promise<readonly Json[]> {
+export async function listen(path: string, url = getUrl(there)): Promise<readonly Json[]> {
   const socket = new WebSocket(url.replace("http", "ws") + path);
   onTestFinished(() => socket.terminate());
   const messages: Json[] = [];
@@ -178,8 +188,8 @@ export async function listen(path: string, url = urlOf(there)): Promise<readonly
   return messages;
 }
 
-/** What `doctor` finds of the cluster, with this DATABASE_URL. */
-export async function diagnoses(databaseUrl = "") {
+/** The results of `doctor` for the cluster, with this DATABASE_URL. */
+export async function runDoctor(databaseUrl = "") {
   vi.stubEnv("DATABASE_URL", databaseUrl);
   return (await doctor(["--data-dir", cluster.layout.dataDir]).finally(vi.unstubAllEnvs)).document;
 }
@@ -190,7 +200,7 @@ export function requireDatabase() {
 }
 
 /** Waits until the database has such a row. */
-export async function mirrored(table: string, id: string, row: object): Promise<void> {
+export async function expectMirrored(table: string, id: string, row: object): Promise<void> {
   const server = requireDatabase();
   const rows = () => server.query(`SELECT * FROM dstack_cluster.${table} WHERE id = '${id}'`);
   await soon(() => rows().catch(() => [])).toMatchObject([row]);
@@ -203,9 +213,9 @@ export const outage = once(async () => {
   const id = await newJob(newKey());
   const job = await read(`/api/scheduler/jobs/${id}`);
   // Only the leader writes to it.
-  const healthOf = async () => read("/health?verbose", await leader());
-  await soon(healthOf).toMatchObject({ away: ["database"] });
-  const health = await healthOf();
+  const fetchHealth = async () => read("/health?verbose", await leader());
+  await soon(fetchHealth).toMatchObject({ away: ["database"] });
+  const health = await fetchHealth();
   await server.begin();
   return { id, job, health };
 });
@@ -218,9 +228,9 @@ export const failover = once(async () => {
   const witness = lost === here ? there : here;
   await cluster.kill(lost, "SIGKILL");
   const raised = await call("POST /increment", undefined, { at: witness });
-  await shows("/peers", having({ wallet, connected: false }), witness);
+  await expectEventually("/peers", having({ wallet, connected: false }), witness);
   const { mandate } = await read("/status", witness);
-  await shows("/ws/metrics", { mandates: having({ mandate }) }, witness);
+  await expectEventually("/ws/metrics", { mandates: having({ mandate }) }, witness);
   const { mandates } = await read("/ws/metrics", witness);
   await cluster.restart(lost);
   await cluster.waitUntilServing(120_000);
@@ -229,16 +239,16 @@ export const failover = once(async () => {
 
 /** Calls for which a user needs a permission are refused without one. */
 export async function withPermissions(
-  look: (tokens: { root: string; anna: string }) => Promise<void>,
+  check: (tokens: { root: string; anna: string }) => Promise<void>,
 ) {
   const auth = (what: string, body: object, headers = {}) =>
     call(`POST /v3/auth/${what}`, body, { headers });
   for (const name of ["root", "anna"])
-    await ask("POST /v3/auth/user/add", { name, password: "secret" });
+    await sendRequest("POST /v3/auth/user/add", { name, password: "secret" });
   await auth("user/grant", { user: "root", role: "root" });
   await auth("enable", {});
-  const tokenOf = async (name: string): Promise<string> =>
+  const authenticate = async (name: string): Promise<string> =>
     (await auth("authenticate", { name, password: "secret" })).token;
-  const tokens = { root: await tokenOf("root"), anna: await tokenOf("anna") };
-  await look(tokens).finally(() => auth("disable", {}, { authorization: tokens.root }));
+  const tokens = { root: await authenticate("root"), anna: await authenticate("anna") };
+  await check(tokens).finally(() => auth("disable", {}, { authorization: tokens.root }));
 }

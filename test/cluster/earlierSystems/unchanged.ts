@@ -4,12 +4,12 @@ import { expect } from "vitest";
 import { openAdapter } from "../../../scripts/commands/adapter/main.ts";
 import { freePort } from "../../support/processes.ts";
 import { once } from "./row.ts";
-import { cluster, having, here, type Json, read, shows, urlOf } from "./scene.ts";
+import { cluster, expectEventually, getUrl, having, here, type Json, read } from "./scene.ts";
 import { cid, description, ether, image } from "./stories.ts";
 
 const clients = new Map<string, ReturnType<typeof openClient>>();
 
-export function adapterOf(owner: "creator" | "worker" | "device") {
+export function getAdapterClient(owner: "creator" | "worker" | "device") {
   const client = clients.get(owner) ?? openClient(owner);
   clients.set(owner, client);
   return client;
@@ -20,10 +20,12 @@ export async function closeAdapters(): Promise<void> {
 }
 
 async function openClient(owner: string) {
-  await shows("/api/v1/events/summary/stats", { chainTime: { block: expect.any(Number) } });
+  await expectEventually("/api/v1/events/summary/stats", {
+    chainTime: { block: expect.any(Number) },
+  });
   const { dataDir } = cluster.layout;
-  const place = { dataDir, cluster: [urlOf(here)], key: join(dataDir, `${owner}.key`) };
-  const options = { ...place, port: await freePort(), origin: [], image, budget: ether };
+  const location = { dataDir, cluster: [getUrl(here)], key: join(dataDir, `${owner}.key`) };
+  const options = { ...location, port: await freePort(), origin: [], image, budget: ether };
   const { url, address, close } = await openAdapter(options, () => undefined);
   async function ask(route: string, body?: object | string) {
     const [method = "", path = ""] = route.split(" ");
@@ -40,7 +42,7 @@ async function openClient(owner: string) {
 }
 
 export const unchangedWorker = once(async () => {
-  const client = await adapterOf("worker");
+  const client = await getAdapterClient("worker");
   await client.call("POST /api/v1/workers/register", {
     address: client.address,
     info_cid: null,
@@ -53,7 +55,7 @@ export const unchangedWorker = once(async () => {
 
 /** A job with a reward, from its posting to its creator's verdict, in VeriFrame's calls. */
 export const renderedJob = once(async () => {
-  const [creator, worker] = [await adapterOf("creator"), await unchangedWorker()];
+  const [creator, worker] = [await getAdapterClient("creator"), await unchangedWorker()];
   const [first, second, reward] = [cid.slice(0, 31), cid.slice(31), ether / 2n + 1n];
   const wanted = {
     chain_job_id: 1,
@@ -70,8 +72,8 @@ export const renderedJob = once(async () => {
   expect(await worker.call(`GET /api/v1/jobs/available?worker_address=${worker.address}`)).toEqual(
     having({ id, status: "open", full_asset_cid: cid }),
   );
-  const step = async (what: string, given: object) => ({
-    answer: await worker.call(`POST ${path}/${what}`, given),
+  const step = async (what: string, payload: object) => ({
+    answer: await worker.call(`POST ${path}/${what}`, payload),
     there: await read(path),
   });
   const assigned = await step("assign", own);

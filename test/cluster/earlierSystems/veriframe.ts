@@ -7,19 +7,19 @@ import { readRecord } from "../../../scripts/target/record.ts";
 import { runExample } from "../../support/example.ts";
 import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
 import {
-  ask,
   call,
   chain,
   cluster,
+  expectEventually,
   having,
   type Json,
   leader,
   logDir,
-  logOf,
   pluck,
   read,
-  say,
-  shows,
+  readNodeLog,
+  sendRequest,
+  sendSigned,
   signed,
   soon,
   third,
@@ -31,9 +31,9 @@ import {
   description,
   doneJob,
   ether,
+  expectMirrored,
   jobBook,
   listen,
-  mirrored,
   newJob,
   newKey,
   newWorker,
@@ -41,7 +41,7 @@ import {
   paidJob,
   requireDatabase,
 } from "./stories.ts";
-import { adapterOf, renderedJob, unchangedWorker } from "./unchanged.ts";
+import { getAdapterClient, renderedJob, unchangedWorker } from "./unchanged.ts";
 
 const [workers, jobs, events] = ["/api/v1/workers", "/api/v1/jobs", "/api/v1/events"];
 
@@ -77,7 +77,7 @@ export const veriframe: readonly Row[] = [
       const { address } = await paidJob();
       const { events: all, address: book } = await read(`${events}/sources/jobbook`);
       await call(`PUT ${events}/sources/mine`, { address: book, events: all, start_block: 0 });
-      await shows(`${events}?source=mine&name=WorkerRegistered&limit=1`, [
+      await expectEventually(`${events}?source=mine&name=WorkerRegistered&limit=1`, [
         { args: { worker: address } },
       ]);
       await call(`DELETE ${events}/sources/mine`);
@@ -85,20 +85,23 @@ export const veriframe: readonly Row[] = [
     elsewhere("test/cluster/events.test.ts", "killed at random during reorgs"),
   ),
   row("V4", "WebSockets tell of workers and jobs", async () => {
-    const [ofWorkers, ofJobs] = [await listen(`${workers}/live`), await listen(`${jobs}/live`)];
+    const [workerMessages, jobMessages] = [
+      await listen(`${workers}/live`),
+      await listen(`${jobs}/live`),
+    ];
     const worker = await newWorker();
     const id = await newJob(worker);
     const changes = (messages: readonly Json[]) => messages.flatMap((one) => one.changes ?? []);
-    await soon(() => changes(ofWorkers)).toEqual(having({ id: worker.address }));
-    await soon(() => changes(ofJobs)).toEqual(having({ id: `${id}/000001` }));
+    await soon(() => changes(workerMessages)).toEqual(having({ id: worker.address }));
+    await soon(() => changes(jobMessages)).toEqual(having({ id: `${id}/000001` }));
   }),
   row(
     "V5",
     "an empty PostgreSQL gets everything again",
     late(async () => {
       const [{ id: old }, { id }] = [await doneJob(), await outage()];
-      await mirrored("jobs", old, { status: "confirmed" });
-      await mirrored("jobs", id, { status: "open" });
+      await expectMirrored("jobs", old, { status: "confirmed" });
+      await expectMirrored("jobs", id, { status: "open" });
     }),
   ),
   row("V6", "StarkNet", leftOut("membership, dstack's KMS and its keys are on Ethereum's chains")),
@@ -108,7 +111,7 @@ export const veriframe: readonly Row[] = [
   }),
   row("V8", "workers are filtered by verified_only, active_only and min_reputation", async () => {
     const [{ address, key }, other] = [await doneJob(), await newWorker()];
-    await say(key, `POST ${workers}/heartbeat`, { free: false });
+    await sendSigned(key, `POST ${workers}/heartbeat`, { free: false });
     const found = (query: string) => pluck(`${workers}?${query}`, "address");
     expect(await found("verified_only=true&active_only=true&skip=0&limit=9")).toEqual([address]);
     expect(await found("min_reputation=500")).toContain(other.address);
@@ -175,7 +178,9 @@ export const veriframe: readonly Row[] = [
       ]);
       const theirs = `creator_address=${creator.address}&worker_address=${address}`;
       expect(await found(`${theirs}&min_reputation_required=123`)).toEqual([id]);
-      expect(await ask(`GET ${jobs}?${theirs}&worker=${address}`)).toMatchObject({ status: 400 });
+      expect(await sendRequest(`GET ${jobs}?${theirs}&worker=${address}`)).toMatchObject({
+        status: 400,
+      });
       expect(await found("min_reward=1")).toEqual([paid.id]);
       expect([await found("min_reputation=123"), await found("min_reputation=124")]).toEqual([
         [id],
@@ -207,7 +212,10 @@ export const veriframe: readonly Row[] = [
       expect(await read(`${jobs}/${id}`)).toMatchObject({ reviewSeconds: 77, minReputation: 7 });
     },
     late(async () => {
-      const [{ id, wanted, reward }, { ask }] = [await renderedJob(), await adapterOf("creator")];
+      const [{ id, wanted, reward }, { ask }] = [
+        await renderedJob(),
+        await getAdapterClient("creator"),
+      ];
       expect(await read(`${jobs}/${id}`)).toMatchObject({
         inputs: [cid],
         reward: `${reward}`,
@@ -237,8 +245,10 @@ export const veriframe: readonly Row[] = [
       const worker = await newWorker();
       const id = await newJob(worker);
       const [route, body] = [`POST ${jobs}/${id}/assign`, { worker: worker.address }];
-      expect(await ask(route, signed(worker.key, route, body))).toMatchObject({ status: 403 });
-      await say(creator.key, route, body);
+      expect(await sendRequest(route, signed(worker.key, route, body))).toMatchObject({
+        status: 403,
+      });
+      await sendSigned(creator.key, route, body);
       expect(await read(`${jobs}/${id}`)).toMatchObject({ status: "assigned", ...body });
     },
     late(async () => {
@@ -264,7 +274,7 @@ export const veriframe: readonly Row[] = [
       // It settles once more before it ends.
       await (await unchangedWorker()).close();
       const paid = { status: "confirmed", quality: 90, chain: { closedIn: expect.any(String) } };
-      await shows(`${jobs}/${id}`, paid);
+      await expectEventually(`${jobs}/${id}`, paid);
     }),
   ),
   row("V19", "events are found by block and transaction, and counted", async () => {
@@ -275,7 +285,7 @@ export const veriframe: readonly Row[] = [
     const theirs = `${events}?event_name=JobCreated&contract_address=${jobBook()}`;
     expect(await read(`${theirs}&from_block=${block}&to_block=${block}`)).toMatchObject([{ nth }]);
     expect(await read(`${theirs}&to_block=${block - 1}`)).toEqual([]);
-    await shows(`${events}/unprocessed?skip=0&limit=50&event_name=JobCreated`, []);
+    await expectEventually(`${events}/unprocessed?skip=0&limit=50&event_name=JobCreated`, []);
     expect((await read(`${events}/summary/stats`)).sources.jobbook.total).toBeGreaterThanOrEqual(
       nth,
     );
@@ -305,7 +315,7 @@ export const veriframe: readonly Row[] = [
     const filter = { address: jobBook(), fromBlock: at, toBlock: at };
     const [{ topics, data }] = (await chain().call("eth_getLogs", [filter])) as Json;
     expect([raw, processed]).toEqual([{ topics, data }, true]);
-    await shows(`${events}?processed=false`, []);
+    await expectEventually(`${events}?processed=false`, []);
   }),
   row("V23", "its six events are listed by their names", async () => {
     const { address: worker, id } = await doneJob();
@@ -319,13 +329,13 @@ export const veriframe: readonly Row[] = [
     ] as const) {
       expect(await pluck(`${events}?${query}`, "args"), query).toEqual(having(args));
     }
-    const { call: asClient } = await adapterOf("worker");
+    const { call: asClient } = await getAdapterClient("worker");
     expect(await asClient(`GET ${events}/?event_name=WorkerRegistered`)).toEqual(
       having({ event_name: "WorkerRegistered", event_data: expect.stringContaining(worker) }),
     );
   }),
   row("V24", "its variables work, or a warning names ours", async () => {
-    expect(logOf(third)).toMatch(/START_BLOCK: ignored; .*startBlock/);
+    expect(readNodeLog(third)).toMatch(/START_BLOCK: ignored; .*startBlock/);
   }),
   row("V25", "Redis as a cache", leftOut("each member has all state in memory")),
   row("V26", "/health tells of database and chain, and / of the routes", async () => {
@@ -347,7 +357,7 @@ export const veriframe: readonly Row[] = [
   row("V28", "logs go to the console, and to a file in LOG_DIR", async () => {
     const [first = ""] = readFileSync(join(logDir(), "node.log"), "utf8").split("\n");
     expect(first).toContain('"msg":"starting"');
-    expect(logOf(third)).toContain(first);
+    expect(readNodeLog(third)).toContain(first);
   }),
   row(
     "V29",

@@ -120,17 +120,17 @@ test("a watch sees each change once, in order, also after its member and the lea
     await cluster.restart(position);
     await cluster.waitUntilServing(60_000, [position]);
   }
-  // A write whose answer was lost may happen twice. Then its number appears twice, but never out of order.
+  // A write whose response was lost may happen twice. Then its number appears twice, but never out of order.
   await expect.poll(() => seen.at(-1), patience).toBe(written);
   expect(seen).toEqual([...seen].sort((a, b) => a - b));
   expect(new Set(seen).size).toBe(written);
 });
 
 /** @returns null unless the member answers with success */
-async function post<Answer>(position: number, path: string, body: object): Promise<Answer | null> {
+async function post<Result>(position: number, path: string, body: object): Promise<Result | null> {
   const request = { method: "POST", body: JSON.stringify(body) };
   const response = await fetch(`${urls()[position]}/v3/${path}`, request).catch(() => null);
-  return response?.ok ? ((await response.json()) as Answer) : null;
+  return response?.ok ? ((await response.json()) as Result) : null;
 }
 
 test("a restarted leader serves no stale state, and a long lease keeps its remaining time", async () => {
@@ -153,8 +153,8 @@ test("a restarted leader serves no stale state, and a long lease keeps its remai
   await cluster.restart(leader);
   const revisions: number[] = [];
   const readRevision = async () => {
-    const answer = await post<Headed>(leader, "kv/range", read);
-    return answer === null ? 0 : revisions.push(Number(answer.header.revision));
+    const result = await post<Headed>(leader, "kv/range", read);
+    return result === null ? 0 : revisions.push(Number(result.header.revision));
   };
   await expect.poll(readRevision, { ...patience, interval: 5 }).toBe(1);
   expect(revisions[0]).toBeGreaterThanOrEqual(Number(before.header.revision));

@@ -9,7 +9,7 @@ import { findPostgres, type Postgres } from "../../support/postgres.ts";
 
 const host = "127.0.0.1";
 const superuser = "postgres";
-const answerMsMax = 5_000;
+const responseMsMax = 5_000;
 const endMsMax = 10_000;
 const execute = promisify(execFile);
 
@@ -58,56 +58,56 @@ export function createDatabases(
   folder: string,
   { basePort, members }: { readonly basePort: number; readonly members: Members },
 ): Databases {
-  const places = ["db1", "db2"].map((name, at) => {
+  const instances = ["db1", "db2"].map((name, at) => {
     const dir = join(folder, name);
     mkdirSync(dir);
     return { name, dir, port: basePort + at, apiPort: basePort + 2 + at };
   });
-  for (const path of [folder, ...places.map(({ dir }) => dir)]) {
+  for (const path of [folder, ...instances.map(({ dir }) => dir)]) {
     if (user.uid !== undefined && user.gid !== undefined) chownSync(path, user.uid, user.gid);
   }
 
   async function query(sql: string): Promise<string> {
-    const ports = places.map(({ port }) => port);
+    const ports = instances.map(({ port }) => port);
     const hosts = ports.map(() => host).join(",");
     const target = `host=${hosts} port=${ports.join(",")} user=${superuser} dbname=postgres`;
     const { stdout } = await execute(
       join(binDir, "psql"),
       ["-XAtqc", sql, `${target} connect_timeout=2 target_session_attrs=read-write`],
-      { timeout: answerMsMax },
+      { timeout: responseMsMax },
     );
     return stdout.trim();
   }
 
-  const all = places.map((place): Database => {
-    const configFile = join(place.dir, "patroni.yml");
-    const logFile = join(place.dir, "patroni.log");
-    writeFileSync(configFile, JSON.stringify(configOf(place, binDir, members)));
+  const all = instances.map((instance): Database => {
+    const configFile = join(instance.dir, "patroni.yml");
+    const logFile = join(instance.dir, "patroni.log");
+    writeFileSync(configFile, JSON.stringify(createConfig(instance, binDir, members)));
     let patroni: number | undefined;
-    const strike = () => {
+    const killProcesses = () => {
       if (patroni !== undefined) signal(-patroni, "SIGKILL");
       patroni = undefined;
-      const postmaster = postmasterIn(place.dir);
+      const postmaster = findPostmasterPid(instance.dir);
       // It ends its own child processes, and writes nothing more.
       if (postmaster !== null) signal(postmaster, "SIGQUIT");
     };
     // An aborted run does not run the tests' cleanup.
-    process.once("exit", strike);
-    const ask = connectionsTo(place.port);
+    process.once("exit", killProcesses);
+    const ask = createQueryFunction(instance.port);
     return {
-      name: place.name,
+      name: instance.name,
       ask,
       start() {
         const log = openSync(logFile, "a");
         const { PATH } = process.env;
-        const env = { PATH, HOME: place.dir, LC_ALL: "C.UTF-8" };
+        const env = { PATH, HOME: instance.dir, LC_ALL: "C.UTF-8" };
         // In a separate process group, together with the programs that it starts to create or copy a database.
-        const options = { ...user, env, cwd: place.dir, detached: true };
+        const options = { ...user, env, cwd: instance.dir, detached: true };
         patroni = spawn("patroni", [configFile], { ...options, stdio: ["ignore", log, log] }).pid;
       },
       async kill() {
-        strike();
-        await pollUntil(() => postmasterIn(place.dir) === null, endMsMax);
+        killProcesses();
+        await pollUntil(() => findPostmasterPid(instance.dir) === null, endMsMax);
       },
       isPrimary: () =>
         ask("select pg_is_in_recovery()").then(
@@ -115,7 +115,7 @@ export function createDatabases(
           () => false,
         ),
       mayTakeOver: () =>
-        fetch(`http://${host}:${place.apiPort}/synchronous`).then(
+        fetch(`http://${host}:${instance.apiPort}/synchronous`).then(
           ({ ok }) => ok,
           () => false,
         ),
@@ -126,14 +126,14 @@ export function createDatabases(
 }
 
 /** @returns a function that gives the first column of a statement's rows */
-function connectionsTo(port: number): Database["ask"] {
+function createQueryFunction(port: number): Database["ask"] {
   const pool = new pg.Pool({
     host,
     port,
     user: superuser,
     database: "postgres",
     connectionTimeoutMillis: 2_000,
-    query_timeout: answerMsMax,
+    query_timeout: responseMsMax,
     allowExitOnIdle: true,
   });
   // Idle connections end with their database.
@@ -150,7 +150,7 @@ function signal(pid: number, name: NodeJS.Signals): void {
 }
 
 /** The pid file may be old, and its number may belong to another process now. */
-function postmasterIn(dir: string): number | null {
+function findPostmasterPid(dir: string): number | null {
   try {
     const [pid = ""] = readFileSync(join(dir, "data/postmaster.pid"), "utf8").split("\n");
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").includes(dir) ? Number(pid) : null;
@@ -159,14 +159,14 @@ function postmasterIn(dir: string): number | null {
   }
 }
 
-type Place = {
+type Instance = {
   readonly name: string;
   readonly dir: string;
   readonly port: number;
   readonly apiPort: number;
 };
 
-function configOf({ name, dir, port, apiPort }: Place, binDir: string, members: Members) {
+function createConfig({ name, dir, port, apiPort }: Instance, binDir: string, members: Members) {
   const api = `${host}:${apiPort}`;
   const address = `${host}:${port}`;
   return {

@@ -45,19 +45,19 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     if (child?.kill("SIGKILL")) await once(child, "exit");
   }
 
-  async function ask(path: string, body?: object): Promise<{ status: number; body: string }> {
-    const asked = request(`${server()}${path}`, {
+  async function callApi(path: string, body?: object): Promise<{ status: number; body: string }> {
+    const outgoing = request(`${server()}${path}`, {
       method: body === undefined ? "GET" : "POST",
       headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
       ca: readFileSync(join(folder, "apiserver.crt")),
     }).end(JSON.stringify(body));
-    const [response] = await once(asked, "response");
+    const [response] = await once(outgoing, "response");
     return { status: response.statusCode, body: await text(response) };
   }
 
   async function create(path: string, body: object): Promise<void> {
-    const answer = await ask(path, body);
-    expect(answer.status, answer.body).toBe(201);
+    const response = await callApi(path, body);
+    expect(response.status, response.body).toBe(201);
   }
 
   async function startApiServer(): Promise<void> {
@@ -77,7 +77,7 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
       "--service-cluster-ip-range=10.0.0.0/24",
       "--disable-admission-plugins=ServiceAccount,TaintNodesByCondition",
     );
-    await expect.poll(async () => (await ask("/readyz")).status, patience).toBe(200);
+    await expect.poll(async () => (await callApi("/readyz")).status, patience).toBe(200);
     console.info(`the API server was ready after ${Date.now() - sinceMs} ms`);
   }
 
@@ -91,7 +91,7 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     await create("/api/v1/nodes", machine);
     await create("/apis/apps/v1/namespaces/default/deployments", deployment);
     const scheduled = async () => {
-      const { body } = await ask("/api/v1/pods?fieldSelector=spec.nodeName=machine");
+      const { body } = await callApi("/api/v1/pods?fieldSelector=spec.nodeName=machine");
       return (JSON.parse(body) as { items: unknown[] }).items.length;
     };
     await expect.poll(scheduled, patience).toBeGreaterThan(0);
@@ -120,13 +120,13 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     await startApiServer();
     // Only the cache answers for this version. It has read all objects in one range request.
     const cached = async () => {
-      const { body } = await ask(`${path}?resourceVersion=0`);
+      const { body } = await callApi(`${path}?resourceVersion=0`);
       return (JSON.parse(body) as { items?: unknown[] }).items?.length;
     };
     await expect.poll(cached, patience).toBe(configMapCount);
     // A consistent list from the cache needs the progress of watches.
-    expect((await ask(path)).status).toBe(200);
-    const { body: metrics } = await ask("/metrics");
+    expect((await callApi(path)).status).toBe(200);
+    const { body: metrics } = await callApi("/metrics");
     expect(metrics).toMatch(/consistent_read_total\{fallback="false".*resource="configmaps"/);
   });
 });

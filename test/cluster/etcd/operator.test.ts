@@ -29,13 +29,13 @@ async function post(url: string, path: string, body: object, signal?: AbortSigna
   return (await response.json()) as { key?: string; count?: string; kv?: object };
 }
 
-const argumentsFor = (given: readonly string[], at = urls()) => [
+const withEndpoints = (args: readonly string[], at = urls()) => [
   `--endpoints=${at.map((url) => new URL(url).host).join(",")}`,
-  ...given,
+  ...args,
 ];
 const environment = { ...process.env, ETCDCTL_API: "3" };
-async function etcdctl(given: readonly string[], at = urls()): Promise<string> {
-  const { stdout } = await execute("etcdctl", argumentsFor(given, at), { env: environment });
+async function etcdctl(args: readonly string[], at = urls()): Promise<string> {
+  const { stdout } = await execute("etcdctl", withEndpoints(args, at), { env: environment });
   return stdout.trim();
 }
 
@@ -81,7 +81,7 @@ test.skipIf(!hasEtcdctl)(
 );
 
 test.skipIf(!hasEtcdctl)("an election by etcdctl can be observed over JSON", async () => {
-  const child = spawn("etcdctl", argumentsFor(["elect", "head", "one"]), { env: environment });
+  const child = spawn("etcdctl", withEndpoints(["elect", "head", "one"]), { env: environment });
   let output = "";
   child.stdout.on("data", (piece: Buffer) => {
     output += piece.toString();
@@ -132,7 +132,7 @@ test.skipIf(!hasEtcdctl)(
     const flooding = flood();
     const put = (value: string) =>
       etcdctl(["put", "often", value], [url]).catch(({ stderr }: { stderr: string }) => stderr);
-    const watching = spawn("etcdctl", argumentsFor(["watch", "often"], [url]), {
+    const watching = spawn("etcdctl", withEndpoints(["watch", "often"], [url]), {
       env: environment,
     });
     let seen = "";

@@ -21,12 +21,12 @@ test("a database fails over, has one primary, and loses nothing", async ({ skip 
   await enablePermissions(`http://127.0.0.1:${basePort}`);
   const databases = await startDatabases(programs, basePort);
   const { all, query } = databases;
-  await untilReplicated(databases);
+  await waitUntilReplicated(databases);
   await query("create table orders (number int primary key)");
   const load = startLoad(databases);
   const primary = async () => {
-    const are = await Promise.all(all.map((each) => each.isPrimary()));
-    return all[are.indexOf(true)];
+    const isPrimary = await Promise.all(all.map((each) => each.isPrimary()));
+    return all[isPrimary.indexOf(true)];
   };
 
   await fault("kill", "leader");
@@ -40,7 +40,7 @@ test("a database fails over, has one primary, and loses nothing", async ({ skip 
     .not.toBe(first?.name);
   await load.more();
   first?.start();
-  await untilReplicated(databases);
+  await waitUntilReplicated(databases);
 
   await fault("partition", "leader");
   await load.more();
@@ -51,8 +51,8 @@ test("a database fails over, has one primary, and loses nothing", async ({ skip 
   await load.more();
 
   const { acknowledged, twoPrimaries } = await load.stop();
-  const kept = new Set((await query("select number from orders")).split("\n").map(Number));
-  expect(acknowledged.filter((number) => !kept.has(number))).toEqual([]);
+  const stored = new Set((await query("select number from orders")).split("\n").map(Number));
+  expect(acknowledged.filter((number) => !stored.has(number))).toEqual([]);
   expect(twoPrimaries).toBe(0);
   // Each promotion begins a timeline. There were two, because two primaries ended.
   expect(await query("select left(pg_walfile_name(pg_current_wal_lsn()), 8)")).toBe("00000003");
@@ -79,8 +79,8 @@ async function enablePermissions(url: string): Promise<void> {
 async function startDatabases(found: Programs, basePort: number): Promise<Databases> {
   const folder = await mkdtemp(join(tmpdir(), "dstack-patroni-"));
   const hosts = [0, 1, 2].map((position) => `127.0.0.1:${basePort + position}`);
-  const places = { basePort: basePort + databasePorts, members: { hosts, ...patroni } };
-  const databases = createDatabases(found, folder, places);
+  const options = { basePort: basePort + databasePorts, members: { hosts, ...patroni } };
+  const databases = createDatabases(found, folder, options);
   onTestFinished(async ({ task }) => {
     for (const { name, kill, log } of databases.all) {
       await kill();
@@ -93,10 +93,10 @@ async function startDatabases(found: Programs, basePort: number): Promise<Databa
 }
 
 /** Waits until one of them is the primary, and the other may take over. */
-async function untilReplicated({ all }: Databases): Promise<void> {
+async function waitUntilReplicated({ all }: Databases): Promise<void> {
   const standbys = async () => {
-    const may = await Promise.all(all.map((each) => each.mayTakeOver()));
-    return may.filter(Boolean).length;
+    const canTakeOver = await Promise.all(all.map((each) => each.mayTakeOver()));
+    return canTakeOver.filter(Boolean).length;
   };
   await expect.poll(standbys, patience).toBe(1);
 }

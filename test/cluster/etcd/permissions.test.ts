@@ -19,7 +19,7 @@ async function call(path: string, body: object, token = "", position = 0) {
   return { status: response.status, text: await response.text() };
 }
 
-async function tokenOf(name: string, password: string, position = 0): Promise<string> {
+async function authenticate(name: string, password: string, position = 0): Promise<string> {
   const { status, text } = await call("auth/authenticate", { name, password }, "", position);
   expect(status, text).toBe(200);
   return (JSON.parse(text) as { token: string }).token;
@@ -30,7 +30,7 @@ test("users have no rights until root grants them, and anonymous clients never d
   expect(await call("kv/range", { key })).toMatchObject({ status: 400 });
   expect((await call("auth/authenticate", { name: "root", password: "guess" })).status).toBe(400);
 
-  const root = await tokenOf("root", "of the measured text");
+  const root = await authenticate("root", "of the measured text");
   // The token is valid at every member from the start.
   for (const position of [1, 2]) {
     expect((await call("kv/range", { key }, root, position)).status).toBe(200);
@@ -48,13 +48,13 @@ test("users have no rights until root grants them, and anonymous clients never d
   );
   await asRoot("auth/enable", {});
   // The password from the measured text is only for the beginning.
-  const shared = await tokenOf("root", "of the measured text", 1);
+  const shared = await authenticate("root", "of the measured text", 1);
   const changed = { name: "root", password: "of the store" };
   expect((await call("auth/user/changepw", changed, shared, 2)).status).toBe(200);
   // A node that lags accepts the old tokens until it has caught up.
-  for (const former of [shared, root]) {
-    const asked = async () => (await call("kv/range", { key }, former)).status;
-    await expect.poll(asked).toBe(401);
+  for (const oldToken of [shared, root]) {
+    const fetchStatus = async () => (await call("kv/range", { key }, oldToken)).status;
+    await expect.poll(fetchStatus).toBe(401);
   }
 });
 
@@ -72,7 +72,7 @@ test("the contract's owner signs in as root at every member with only its wallet
 });
 
 test("no request bypasses a missing permission", async () => {
-  const ada = await tokenOf("ada", "lovelace", 1);
+  const ada = await authenticate("ada", "lovelace", 1);
   const key = base64("secrets/db");
   const own = base64("app/a");
   const range = { request_range: { key } };
@@ -107,7 +107,7 @@ test("no request bypasses a missing permission", async () => {
 });
 
 test("lease renewal and the member list work without a valid token", async () => {
-  const ada = await tokenOf("ada", "lovelace", 1);
+  const ada = await authenticate("ada", "lovelace", 1);
   expect((await call("lease/grant", { ID: "7", TTL: "600" }, ada)).status).toBe(200);
   for (const token of ["", `${ada}x`]) {
     expect((await call("lease/keepalive", { ID: "7" }, token, 2)).text).toContain('"TTL":"600"');
@@ -117,15 +117,15 @@ test("lease renewal and the member list work without a valid token", async () =>
 });
 
 test("neither the log nor a receipt reveals a value to a user who may not read it", async () => {
-  const shown = async (path: string, token = "") => {
+  const get = async (path: string, token = "") => {
     const response = await fetch(`${urlAt(1)}${path}`, { headers: { authorization: token } });
     return { status: response.status, text: await response.text() };
   };
-  const root = await tokenOf("root", "of the store", 1);
-  const log = (token?: string) => shown("/log?from=1&limit=1000", token);
+  const root = await authenticate("root", "of the store", 1);
+  const log = (token?: string) => get("/log?from=1&limit=1000", token);
   expect((await log()).text).toContain("secrets/db");
   expect((await log()).text).not.toContain(secret);
-  expect((await log(await tokenOf("ada", "lovelace", 1))).text).not.toContain(secret);
+  expect((await log(await authenticate("ada", "lovelace", 1))).text).not.toContain(secret);
   expect((await log(root)).text).toContain(secret);
   // Nobody sees the cluster's own secrets: password hashes, and the key that signs tokens.
   expect((await log(root)).text).not.toContain("scrypt");
@@ -134,14 +134,14 @@ test("neither the log nor a receipt reveals a value to a user who may not read i
     JSON.parse((await log(root)).text) as { entries: { index: number; content: unknown }[] }
   ).entries;
   const written = entries.find(({ content }) => JSON.stringify(content).includes("secrets/db"));
-  const receipt = (token?: string) => shown(`/receipts/${written?.index}`, token);
+  const receipt = (token?: string) => get(`/receipts/${written?.index}`, token);
   await expect.poll(async () => (await receipt()).status).toBe(200);
   const hex = Buffer.from(secret).toString("hex");
   expect((await receipt()).text).not.toContain(hex);
   expect((await receipt(root)).text).toContain(hex);
 
   // The author of a request is visible only to those who may see the value.
-  const ada = await tokenOf("ada", "lovelace", 1);
+  const ada = await authenticate("ada", "lovelace", 1);
   await call("kv/put", { key: base64("app/by"), value: base64("her") }, ada);
   const authors = async (token?: string) =>
     new Set((await log(token)).text.match(/(?<="author":")[^"]+/g));
@@ -149,9 +149,9 @@ test("neither the log nor a receipt reveals a value to a user who may not read i
   expect(await authors(root)).toContain("root");
   expect(await authors()).toEqual(new Set());
 
-  expect((await shown("/counter")).status).toBe(401);
-  expect((await shown("/counter", await tokenOf("ada", "lovelace", 1))).status).toBe(403);
-  expect((await shown("/counter", root)).status).toBe(200);
+  expect((await get("/counter")).status).toBe(401);
+  expect((await get("/counter", await authenticate("ada", "lovelace", 1))).status).toBe(403);
+  expect((await get("/counter", root)).status).toBe(200);
   expect((await fetch(`${urlAt(0)}/increment`, { method: "POST" })).status).toBe(401);
 });
 

@@ -1,4 +1,4 @@
-/** The same random calls to this cluster and to etcd must get the same answers. */
+/** The same random calls to this cluster and to etcd must get the same responses. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -46,7 +46,7 @@ afterAll(async () => {
 
 /** Fields that differ between clusters. */
 const identities = new Set(["cluster_id", "member_id", "raft_term"]);
-const plain = (text: string): unknown =>
+const normalize = (text: string): unknown =>
   JSON.parse(text, (key, value: unknown) => {
     if (identities.has(key)) return undefined;
     if (key === "") return withoutRepeatedError(value as Record<string, unknown>);
@@ -55,17 +55,17 @@ const plain = (text: string): unknown =>
   });
 
 /** This cluster and etcd 3.4 repeat an error's `message` as `error`. Debian's build of etcd 3.5 does not. */
-function withoutRepeatedError(answer: Readonly<Record<string, unknown>>): unknown {
-  const { error, ...rest } = answer;
+function withoutRepeatedError(body: Readonly<Record<string, unknown>>): unknown {
+  const { error, ...rest } = body;
   const { message } = rest;
-  return error === message ? rest : answer;
+  return error === message ? rest : body;
 }
 
-async function ask(url: string, [path, body]: Call) {
+async function post(url: string, [path, body]: Call) {
   const response = await fetch(`${url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
   // etcd 3.4 responds to a failed precondition with 412, and later versions with 400.
   const status = response.status === 412 ? 400 : response.status;
-  return { status, answer: plain(await response.text()) };
+  return { status, answer: normalize(await response.text()) };
 }
 
 test.skipIf(etcdProgram() === null)("every response equals etcd's", async () => {
@@ -75,7 +75,7 @@ test.skipIf(etcdProgram() === null)("every response equals etcd's", async () => 
   const shortLease: Call = ["lease/grant", { ID: "77", TTL: "-1" }];
   const calls = [...fc.sample(anyCall, { numRuns: callCount, seed }), shortLease];
   for (const [at, call] of calls.entries()) {
-    const [our, their] = [await ask(leader, call), await ask(theirs, call)];
+    const [our, their] = [await post(leader, call), await post(theirs, call)];
     expect(our, `seed ${seed}, call ${at}: ${JSON.stringify(call)}`).toEqual(their);
   }
 });
@@ -85,18 +85,20 @@ test.skipIf(etcdProgram() === null)("keys move from an etcd into this cluster", 
   const ours = cluster.nodes[1]?.url ?? "";
   const file = join(dataDir, "keys.jsonl");
   const key = Buffer.from("moved/\xff").toString("base64");
-  await ask(theirs, ["kv/put", { key, value: key }]);
-  const place = (url: string) => ["--url", url, "--prefix", "moved/"];
-  expect(await store(["save", file, ...place(theirs)])).toMatchObject({ document: { keys: 1 } });
+  await post(theirs, ["kv/put", { key, value: key }]);
+  const sourceArgs = (url: string) => ["--url", url, "--prefix", "moved/"];
+  expect(await store(["save", file, ...sourceArgs(theirs)])).toMatchObject({
+    document: { keys: 1 },
+  });
   expect(await store(["restore", file, "--url", ours])).toMatchObject({ document: { put: 1 } });
   const [their, our] = [
-    await ask(theirs, ["kv/range", { key }]),
-    await ask(ours, ["kv/range", { key }]),
+    await post(theirs, ["kv/range", { key }]),
+    await post(ours, ["kv/range", { key }]),
   ];
-  expect(valueIn(our)).toBe(key);
-  expect(valueIn(their)).toBe(key);
+  expect(getValue(our)).toBe(key);
+  expect(getValue(their)).toBe(key);
 });
 
-function valueIn({ answer }: { readonly answer: unknown }): string | undefined {
+function getValue({ answer }: { readonly answer: unknown }): string | undefined {
   return (answer as { kvs?: readonly { value: string }[] }).kvs?.[0]?.value;
 }

@@ -72,7 +72,7 @@ test("100,000 changes reach each watch once and in order, despite leader and mem
     await killAndRestart(leader);
   };
   /** The others notice only its silence. When it continues, another one leads. */
-  const slowSpell = async () => {
+  const pauseLeader = async () => {
     const leader = await leaderPosition(cluster);
     leaders.push(leader);
     await cluster.kill(leader, "SIGSTOP");
@@ -80,7 +80,7 @@ test("100,000 changes reach each watch once and in order, despite leader and mem
   };
   const loseFollower = async () =>
     killAndRestart(((await leaderPosition(cluster)) + 1) % nodes.length);
-  const events = [loseLeader, loseFollower, slowSpell, loseLeader];
+  const events = [loseLeader, loseFollower, pauseLeader, loseLeader];
   const every = Math.floor(batchCount / (events.length + 1));
   for (let nth = 1; nth <= batchCount; nth += 1) {
     await write(nth);
@@ -96,8 +96,8 @@ test("100,000 changes reach each watch once and in order, despite leader and mem
 
   expect(leaders).toHaveLength(3);
   expect(changes.wrong).toEqual([]);
-  const told = [...changes.observed.values()].flatMap((each) => each.changes);
-  expect(told.map(({ value }) => Number(value))).toEqual(
+  const received = [...changes.observed.values()].flatMap((each) => each.changes);
+  expect(received.map(({ value }) => Number(value))).toEqual(
     Array.from(
       { length: batchCount * changesAtOnce },
       (_, at) => 1 + Math.floor(at / changesAtOnce),

@@ -29,9 +29,9 @@ const cluster = useCluster({ tls: true, nodeEnvironment });
 async function call(path: string, body: object, identity: Partial<Identity>, authorization = "") {
   const options = { method: "POST", headers: { authorization }, agent: false, ...identity };
   const url = new URL(`/v3/${path}`, cluster.nodes[2]?.url);
-  const asked = request(url, { ...options, rejectUnauthorized: false });
-  asked.end(JSON.stringify(body));
-  return (await readResponseBody(await waitForResponse(asked), 65_536)).toString();
+  const outgoing = request(url, { ...options, rejectUnauthorized: false });
+  outgoing.end(JSON.stringify(body));
+  return (await readResponseBody(await waitForResponse(outgoing), 65_536)).toString();
 }
 
 /**
@@ -53,14 +53,14 @@ const admit = () => {
 };
 
 /** The workload's user name, and how the contract's owner changes its permissions. */
-async function workloadHere() {
+async function discoverWorkload() {
   const { contract } = cluster.deployment;
   await expect.poll(admit, patience).toContain("expected a user");
   const [, user = ""] = /([0-9a-f]{40}\/[0-9a-f]{64}), expected a user/.exec(await admit()) ?? [];
   const owner = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
-  const where = ["--contract", contract, "--rpc", cluster.rpcUrl, "--unlocked", owner, "--yes"];
+  const chainArgs = ["--contract", contract, "--rpc", cluster.rpcUrl, "--unlocked", owner, "--yes"];
   const change = async (...options: readonly string[]) =>
-    expect(await workload([user, ...options, ...where])).toMatchObject({ exitCode: 0 });
+    expect(await workload([user, ...options, ...chainArgs])).toMatchObject({ exitCode: 0 });
   return { user, change };
 }
 
@@ -72,7 +72,7 @@ test("a workload has the access that the contract's owner granted, until it is r
   await call("auth/role/add", { name: "shop" }, {}, token);
   await call("auth/role/grant", { name: "shop", perm }, {}, token);
 
-  const { user, change } = await workloadHere();
+  const { user, change } = await discoverWorkload();
   expect(user).toContain(`${cluster.deployment.appId}/`);
   await change("--role", "shop");
   await expect.poll(admit, patience).toBe("admitted");
@@ -91,15 +91,23 @@ test("a workload has the access that the contract's owner granted, until it is r
 });
 
 test("a worker admitted as a workload is verified by its quote, until its role is revoked", async () => {
-  const { user, change } = await workloadHere();
+  const { user, change } = await discoverWorkload();
   await change("--role", "worker");
   await expect.poll(admit, patience).toBe("admitted");
   const port = `${Number(new URL(cluster.nodes[0]?.url ?? "").port) + 900}`;
   const files = ["workload.pem", "workload-key.pem"].map((file) =>
     join(cluster.layout.dataDir, file),
   );
-  const shown = ["--cert", files[0] ?? "", "--key", files[1] ?? ""];
-  const options = ["--root", "dev", "--data-dir", cluster.layout.dataDir, "--port", port, ...shown];
+  const certificateArgs = ["--cert", files[0] ?? "", "--key", files[1] ?? ""];
+  const options = [
+    "--root",
+    "dev",
+    "--data-dir",
+    cluster.layout.dataDir,
+    "--port",
+    port,
+    ...certificateArgs,
+  ];
   const tunnel = spawn(process.execPath, [program, "connect", ...options]);
   onTestFinished(() => void tunnel.kill());
   await once(tunnel.stdout, "data");

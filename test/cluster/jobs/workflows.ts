@@ -30,22 +30,22 @@ const { NATS_SERVER: natsServer = "/usr/sbin/nats-server" } = process.env;
 
 export function testWorkflows(cluster: Cluster): void {
   test("a job takes the named result of another, and its output can be read at any member", () =>
-    pipeline(cluster));
-  test("a schedule is made, listed and ended by commands", () => schedule(cluster));
+    testPipeline(cluster));
+  test("a schedule is made, listed and ended by commands", () => testSchedule(cluster));
   test.skipIf(noBrowser)("a browser renders a picture for the cluster while its page is open", () =>
-    phone(cluster),
+    testBrowserWorker(cluster),
   );
   test.skipIf(!existsSync(natsServer))("a worker that listens on NATS does a job", () =>
-    nats(cluster),
+    testNatsWorker(cluster),
   );
 }
 
-function sceneOf({ nodes, rpcUrl, layout: { dataDir } }: Cluster) {
+function createFixture({ nodes, rpcUrl, layout: { dataDir } }: Cluster) {
   const urls = nodes.map(({ url }) => url);
   const file = (name: string) => join(dataDir, name);
-  const place = ["--cluster", urls.join(), "--rpc", rpcUrl];
+  const targetArgs = ["--cluster", urls.join(), "--rpc", rpcUrl];
   const as = async <Document>(key: string, ...args: readonly string[]) =>
-    (await job([...place, "--key", file(key), ...args])).document as Document;
+    (await job([...targetArgs, "--key", file(key), ...args])).document as Document;
   const run = <Document>(...args: readonly string[]) => as<Document>("creator.key", ...args);
   return {
     urls,
@@ -64,8 +64,8 @@ function sceneOf({ nodes, rpcUrl, layout: { dataDir } }: Cluster) {
   };
 }
 
-async function pipeline(cluster: Cluster): Promise<void> {
-  const { urls, file, as, open, post, settle } = sceneOf(cluster);
+async function testPipeline(cluster: Cluster): Promise<void> {
+  const { urls, file, as, open, post, settle } = createFixture(cluster);
   const first = await post("--module", render);
   const after = ["--after", first, "--after-state", "submitted"];
   const second = await post("--module", words, ...after, "--command", `${first}/mandelbrot.bmp`);
@@ -106,8 +106,8 @@ async function pipeline(cluster: Cluster): Promise<void> {
   await settle(first, second);
 }
 
-async function schedule(cluster: Cluster): Promise<void> {
-  const { run } = sceneOf(cluster);
+async function testSchedule(cluster: Cluster): Promise<void> {
+  const { run } = createFixture(cluster);
   const when = ["--every", "0 3 29 2 *", "--time-zone", "Asia/Tokyo"];
   const { nextMs } = await run<{ nextMs: number }>("schedule", "leap", "--module", render, ...when);
   expect(new Date(nextMs).toISOString()).toContain("-02-28T18:00");
@@ -117,7 +117,7 @@ async function schedule(cluster: Cluster): Promise<void> {
 }
 
 /** Starts a program that ends with the test. @returns the pattern's first group, once the program has printed it */
-async function started(program: string, args: readonly string[], pattern: RegExp) {
+async function startProgram(program: string, args: readonly string[], pattern: RegExp) {
   const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"] });
   const closed = once(child, "close");
   onTestFinished(async () => {
@@ -150,11 +150,11 @@ async function load(page: Page, url: string): Promise<void> {
   } while (isDropped);
 }
 
-async function phone(cluster: Cluster): Promise<void> {
-  const { urls, run, post, settle } = sceneOf(cluster);
+async function testBrowserWorker(cluster: Cluster): Promise<void> {
+  const { urls, run, post, settle } = createFixture(cluster);
   const [member = "", other = ""] = urls;
   const args = ["scripts/examples/phone/serve.ts", member, "0"];
-  const origin = await started(process.execPath, args, /open (http:\S+)\/\n/);
+  const origin = await startProgram(process.execPath, args, /open (http:\S+)\/\n/);
   expect((await fetch(`${origin}/increment`, { method: "POST" })).status).toBe(404);
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());
@@ -186,10 +186,10 @@ async function phone(cluster: Cluster): Promise<void> {
   await settle(id);
 }
 
-async function nats(cluster: Cluster): Promise<void> {
-  const { urls, file, run, post, settle } = sceneOf(cluster);
+async function testNatsWorker(cluster: Cluster): Promise<void> {
+  const { urls, file, run, post, settle } = createFixture(cluster);
   const listening = /client connections on 127\.0\.0\.1:(\d+)\n/;
-  const port = await started(natsServer, ["--addr", "127.0.0.1", "--port", "-1"], listening);
+  const port = await startProgram(natsServer, ["--addr", "127.0.0.1", "--port", "-1"], listening);
   const socket = connect(Number(port), "127.0.0.1").on("error", () => undefined);
   onTestFinished(() => void socket.destroy());
   const subject = `jobs.dispatch.${signerAddress(await loadOrCreateKey(file("bridge.key")))}`;
@@ -203,7 +203,7 @@ async function nats(cluster: Cluster): Promise<void> {
     socket.write(`PUB ${inbox} ${reply.length}\r\n${reply}\r\n`);
   });
   const bridge = ["scripts/examples/nats/bridge.ts", urls[0] ?? "", `nats://127.0.0.1:${port}`];
-  await started(process.execPath, [...bridge, file("bridge.key")], /(registered)/);
+  await startProgram(process.execPath, [...bridge, file("bridge.key")], /(registered)/);
 
   const dockerImage = `renderer@sha256:${"ab".repeat(32)}`;
   const jobId = await post("--image", dockerImage, "--input", "LICENSE");

@@ -11,39 +11,39 @@ const leasedCount = 1_000;
 
 /** Puts the missing keys. Returns at once if the first one exists. */
 export async function fillStore(url: string, keyCount: number): Promise<void> {
-  const { kvs = [] } = await ask(url, "kv/range", { key: keyOf(0) });
+  const { kvs = [] } = await post(url, "kv/range", { key: encodeKey(0) });
   if (kvs.length > 0) return;
   // The lease may still exist, without any keys.
-  await ask(url, "lease/grant", { ID: lease, TTL: 1_000_000 }).catch(() => undefined);
+  await post(url, "lease/grant", { ID: lease, TTL: 1_000_000 }).catch(() => undefined);
   // The first key is written last, so it shows that all exist.
   let next = keyCount;
-  const putLots = async (): Promise<void> => {
+  const putBatches = async (): Promise<void> => {
     while (next > 0) {
       const to = next;
       next = Math.max(0, to - putsAtOnce);
       const success = Array.from({ length: to - next }, (_, at) => {
         const number = to - 1 - at;
-        const key = keyOf(number);
+        const key = encodeKey(number);
         const value = Buffer.from("many").toString("base64");
         return { request_put: { key, value, lease: number < leasedCount ? lease : "0" } };
       });
-      await ask(url, "kv/txn", { success });
+      await post(url, "kv/txn", { success });
     }
   };
-  await Promise.all(Array.from({ length: callsAtOnce }, putLots));
+  await Promise.all(Array.from({ length: callsAtOnce }, putBatches));
 }
 
-function keyOf(number: number): string {
+function encodeKey(number: number): string {
   return Buffer.from(`${manyKeys.from}${String(number).padStart(8, "0")}`).toString("base64");
 }
 
-async function ask(
+async function post(
   url: string,
   path: string,
   request: object,
 ): Promise<{ readonly kvs?: readonly unknown[] }> {
   const body = JSON.stringify(request);
-  const answer = await fetch(`${url}/v3/${path}`, { method: "POST", body });
-  if (!answer.ok) throw new Error(`${path}: ${answer.status} ${await answer.text()}`);
-  return (await answer.json()) as { readonly kvs?: readonly unknown[] };
+  const response = await fetch(`${url}/v3/${path}`, { method: "POST", body });
+  if (!response.ok) throw new Error(`${path}: ${response.status} ${await response.text()}`);
+  return (await response.json()) as { readonly kvs?: readonly unknown[] };
 }

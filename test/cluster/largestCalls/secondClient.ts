@@ -53,10 +53,12 @@ function put(body: string): Promise<string | null> {
     const outgoing = request(target, { method: "POST", agent, timeout: patienceMs });
     outgoing.on("timeout", () => outgoing.destroy(new Error(`no answer in ${patienceMs} ms`)));
     outgoing.on("error", ({ message }) => resolve(message));
-    outgoing.on("response", (answer) => {
-      answer.on("error", ({ message }) => resolve(message));
-      answer.on("end", () => resolve(answer.statusCode === 200 ? null : `${answer.statusCode}`));
-      answer.resume();
+    outgoing.on("response", (response) => {
+      response.on("error", ({ message }) => resolve(message));
+      response.on("end", () =>
+        resolve(response.statusCode === 200 ? null : `${response.statusCode}`),
+      );
+      response.resume();
     });
     outgoing.end(body);
   });

@@ -20,16 +20,16 @@ const preload = fileURLToPath(new URL("pausePreload.ts", import.meta.url));
 const secondClient = fileURLToPath(new URL("secondClient.ts", import.meta.url));
 
 /** @param folder where each node writes a file */
-export function watchingPauses(folder: string): AdaptNode {
+export function logPauses(folder: string): AdaptNode {
   return (number, command) => ({
     ...command,
     // Insert it before the program's own file, which is the last argument.
     args: command.args.toSpliced(-1, 0, "--import", preload),
-    env: { ...command.env, PAUSES_FILE: pausesFileOf(folder, nodeName(number)) },
+    env: { ...command.env, PAUSES_FILE: getPausesFile(folder, nodeName(number)) },
   });
 }
 
-const pausesFileOf = (folder: string, node: string) => join(folder, `${node}.pauses`);
+const getPausesFile = (folder: string, node: string) => join(folder, `${node}.pauses`);
 
 export type Measured = {
   readonly call: Pick<LargeCall, "target" | "shape">;
@@ -59,8 +59,8 @@ const settleMs = 4_000;
 const longPauseMs = 500;
 
 export async function watchCluster(cluster: Cluster, folder: string) {
-  let leader = await leaderOf(cluster);
-  let client = await putAt(leader.node);
+  let leader = await findLeader(cluster);
+  let client = await startSecondClient(leader.node);
   const clients = [client];
   const sent: (Omit<Measured, "pauseMs" | "workedMs" | "waitMs" | "refusals"> & {
     readonly to: ClusterNode;
@@ -70,24 +70,24 @@ export async function watchCluster(cluster: Cluster, folder: string) {
     const body = call.body();
     const { node, term } = leader;
     const [beganMs, waitedMs] = [Date.now(), waitedForProcessor(node)];
-    const asked = Array.from({ length: count }, () => send(node.url, call, body));
-    const answers = [...new Set(await Promise.all(asked))];
+    const requests = Array.from({ length: count }, () => send(node.url, call, body));
+    const answers = [...new Set(await Promise.all(requests))];
     const tookMs = Date.now() - beganMs;
     const wasMachineBusy = waitedForProcessor(node) - waitedMs > tookMs / 2;
     if (longestPause(node, beganMs, tookMs).pauseMs > longPauseMs) await delay(settleMs);
-    leader = await leaderOf(cluster);
+    leader = await findLeader(cluster);
     const changedLeader = leader.term !== term;
     const { target, shape } = call;
     const seen = { answers, beganMs, tookMs, changedLeader, wasMachineBusy };
     sent.push({ call: { target, shape }, count, to: node, ...seen });
     if (leader.node.url === node.url) return;
     client.process.disconnect();
-    client = await putAt(leader.node);
+    client = await startSecondClient(leader.node);
     clients.push(client);
   }
 
   function longestPause(node: ClusterNode, beganMs: number, tookMs: number) {
-    const pauses = pausesIn(pausesFileOf(folder, node.name)).filter(({ endedMs, pauseMs }) =>
+    const pauses = readPauses(getPausesFile(folder, node.name)).filter(({ endedMs, pauseMs }) =>
       overlap(endedMs - pauseMs, pauseMs, beganMs, tookMs),
     );
     return {
@@ -107,9 +107,9 @@ export async function watchCluster(cluster: Cluster, folder: string) {
       return sent.map(({ to, ...each }) => {
         const { beganMs, tookMs } = each;
         const { pauseMs, workedMs } = longestPause(to, beganMs, tookMs);
-        const its = puts.filter((put) => overlap(put.beganMs, put.tookMs, beganMs, tookMs));
-        const waitMs = Math.max(0, ...its.map((put) => put.tookMs));
-        const refusals = its.flatMap(({ refusal }) => refusal ?? []);
+        const overlapping = puts.filter((put) => overlap(put.beganMs, put.tookMs, beganMs, tookMs));
+        const waitMs = Math.max(0, ...overlapping.map((put) => put.tookMs));
+        const refusals = overlapping.flatMap(({ refusal }) => refusal ?? []);
         return { ...each, pauseMs, workedMs, waitMs, refusals };
       });
     },
@@ -123,7 +123,7 @@ function overlap(aMs: number, aTookMs: number, bMs: number, bTookMs: number): bo
 type Client = { readonly process: ChildProcess; readonly puts: readonly PutReport[] };
 
 /** Starts a second client. Resolves after its first put. */
-async function putAt({ url }: ClusterNode): Promise<Client> {
+async function startSecondClient({ url }: ClusterNode): Promise<Client> {
   const puts: PutReport[] = [];
   const child = fork(secondClient, [url], { execArgv: [] });
   child.on("message", (put: PutReport) => void puts.push(put));
@@ -145,7 +145,7 @@ function waitedForProcessor(node: ClusterNode): number {
   }
 }
 
-function pausesIn(file: string) {
+function readPauses(file: string) {
   const lines = readFileSync(file, "utf8").trim().split("\n");
   return lines.map((line) => {
     const [endedMs = 0, pauseMs = 0, workedMs = 0] = line.split(" ").map(Number);
@@ -153,24 +153,24 @@ function pausesIn(file: string) {
   });
 }
 
-const lookEveryMs = 50;
+const pollIntervalMs = 50;
 
 /** The leader in the newest term that a node knows. Waits until there is one. */
-async function leaderOf({ nodes }: Cluster): Promise<Leader> {
+async function findLeader({ nodes }: Cluster): Promise<Leader> {
   for (;;) {
-    const known = await Promise.all(nodes.map(statusOf));
+    const known = await Promise.all(nodes.map(fetchStatus));
     const term = Math.max(...known.map((status) => status?.term ?? 0));
     const at = known.findIndex((status) => status?.role === "leader" && status.term === term);
     const node = nodes[at];
     if (node !== undefined) return { node, term };
-    await delay(lookEveryMs);
+    await delay(pollIntervalMs);
   }
 }
 
-async function statusOf({ url }: ClusterNode): Promise<Status | null> {
+async function fetchStatus({ url }: ClusterNode): Promise<Status | null> {
   try {
-    const answer = await fetch(`${url}/status`, { signal: AbortSignal.timeout(5_000) });
-    return (await answer.json()) as Status;
+    const response = await fetch(`${url}/status`, { signal: AbortSignal.timeout(5_000) });
+    return (await response.json()) as Status;
   } catch {
     return null;
   }

@@ -39,16 +39,16 @@ async function start(environment: Readonly<Record<string, string>>): Promise<Sta
 }
 
 /** The exit code or signal, and the whole output. */
-async function endOf({ child, output }: Started): Promise<readonly [unknown, string]> {
+async function waitForExit({ child, output }: Started): Promise<readonly [unknown, string]> {
   const [code, signal] = await once(child, "close");
   return [code ?? signal, output()];
 }
 
 test("a node that is stopped during start-up exits cleanly", async () => {
-  for (const said of ['"starting"', "waiting for the guest agent"]) {
+  for (const line of ['"starting"', "waiting for the guest agent"]) {
     const node = await start({});
-    const ended = endOf(node);
-    await expect.poll(node.output, { interval: 1, timeout: 30_000 }).toContain(said);
+    const ended = waitForExit(node);
+    await expect.poll(node.output, { interval: 1, timeout: 30_000 }).toContain(line);
     node.child.kill("SIGTERM");
     expect((await ended)[0]).toBe(0);
   }
@@ -58,14 +58,14 @@ test("a guest agent that hangs does not keep a node from exiting", async () => {
   const agent = createServer();
   const port = await listenLocally(agent);
   const node = await start({ DSTACK_SIMULATOR_ENDPOINT: `http://127.0.0.1:${port}` });
-  const ended = endOf(node);
+  const ended = waitForExit(node);
   await once(agent, "connection");
   node.child.kill("SIGTERM");
   expect(await ended).toEqual([0, expect.stringContaining("asked to stop")]);
 });
 
 test("all invalid variables and files are reported together, with exit code 2", async () => {
-  const [code, output] = await endOf(
+  const [code, output] = await waitForExit(
     await start({ HTTP_PORT: "web", ATTESTATION_ROOT: "/none/root", TLS_CERT: "/none/a" }),
   );
   expect(code).toBe(2);
@@ -80,12 +80,12 @@ test("all invalid variables and files are reported together, with exit code 2", 
 
 test("an unusable folder and a port in use are reported, with exit code 2", async () => {
   // Here Linux says "no such folder" about a name in a folder that exists.
-  expect(await endOf(await start({ DATA_DIR: "/proc/none" }))).toEqual([
+  expect(await waitForExit(await start({ DATA_DIR: "/proc/none" }))).toEqual([
     2,
     expect.stringContaining("cannot use /proc/none: "),
   ]);
   const port = String(await listenLocally(createServer()));
-  expect(await endOf(await start({ HTTP_PORT: port }))).toEqual([
+  expect(await waitForExit(await start({ HTTP_PORT: port }))).toEqual([
     2,
     expect.stringContaining(`127.0.0.1:${port} is in use: expected a free address for HTTP`),
   ]);

@@ -15,16 +15,16 @@ beforeAll(async () => {
 });
 afterAll(async () => rm(folder, { recursive: true, force: true }));
 
-type Told = Status & {
+type NodeStatus = Status & {
   readonly node: { readonly instanceId: string; readonly endpoint: string };
   readonly waitingFor: string;
 };
 
 /** The node's status, once its guest agent has told it who it is. */
-async function statusOf(
+async function startAndFetchStatus(
   appCompose: object,
   environment: Readonly<Record<string, string>> = {},
-): Promise<Told> {
+): Promise<NodeStatus> {
   const file = join(folder, "app-compose.json");
   await writeFile(file, JSON.stringify({ name: "a", ...appCompose }));
   const simulator = await startSimulator({ instances: 1, args: ["--app-compose", file] });
@@ -49,7 +49,7 @@ async function statusOf(
     },
   });
   onTestFinished(() => node.stop());
-  const status = () => getJson<Told>(`http://127.0.0.1:${http}/status`);
+  const status = () => getJson<NodeStatus>(`http://127.0.0.1:${http}/status`);
   const waitingFor = async () => (await status()).waitingFor;
   await expect.poll(waitingFor).not.toMatch(/^the (?:guest agent|chain)$/);
   return await status();
@@ -57,7 +57,7 @@ async function statusOf(
 
 test("a node refuses to join, and reports why, if its measured configuration lets the host choose RPC endpoints", async () => {
   const allowed_envs = ["ENDPOINT", "RPC_URLS", "RPC_QUORUM"];
-  expect((await statusOf({ allowed_envs })).waitingFor).toBe(
+  expect((await startAndFetchStatus({ allowed_envs })).waitingFor).toBe(
     "nothing: its app-compose.json lets the host set RPC_URLS, RPC_QUORUM (allowed_envs); " +
       "deploy one that `npx dstack-cluster app-compose` writes",
   );
@@ -65,12 +65,12 @@ test("a node refuses to join, and reports why, if its measured configuration let
 
 test("a node proceeds to the chain if the host can set only host variables, or none", async () => {
   const allowed_envs = ["ENDPOINT", "LOG_LEVEL"];
-  expect((await statusOf({ allowed_envs })).waitingFor).toMatch(/^the chain: /);
-  expect((await statusOf({})).waitingFor).toMatch(/^the chain: /);
+  expect((await startAndFetchStatus({ allowed_envs })).waitingFor).toMatch(/^the chain: /);
+  expect((await startAndFetchStatus({})).waitingFor).toMatch(/^the chain: /);
 });
 
 test("a node fills its own ids into its address templates", async () => {
-  const { node } = await statusOf(
+  const { node } = await startAndFetchStatus(
     {},
     {
       GATEWAY_DOMAIN: "gw.example",

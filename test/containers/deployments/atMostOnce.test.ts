@@ -14,13 +14,13 @@ import { startProcesses } from "../../../scripts/lab/processes/start.ts";
 import { createLayout } from "../../../scripts/target/layout.ts";
 import { buildReservationMs, findBasePort } from "../../../scripts/target/ports.ts";
 import { docker } from "../project.ts";
-import { containersOf, engineSocket, unique } from "./members.ts";
+import { engineSocket, listContainers, unique } from "./members.ts";
 
 type Replica = { readonly id: string; readonly state: string };
 type Deployment = { readonly replicas: readonly Replica[] };
 
 /** Each replacement waits until the previous one has certainly ended. */
-const patient = { timeout: 150_000, interval: 250 };
+const patience = { timeout: 150_000, interval: 250 };
 /** Sends the fence that its member reports, twenty times a second. */
 const program = `
   const member = { socketPath: "/run/dstack-cluster/member.sock", path: "/" };
@@ -83,8 +83,8 @@ test("an at-most-once writer starts", async () => {
   const headers = { "content-type": "application/json" };
   const asked = { method: "POST", headers, body: JSON.stringify(writer) };
   const deploy = async () => (await fetch(`${subject.nodes[0]?.url}/deploy`, asked)).status;
-  await expect.poll(deploy, patient).toBe(200);
-  await expect.poll(() => turns.length, patient).toBe(1);
+  await expect.poll(deploy, patience).toBe(200);
+  await expect.poll(() => turns.length, patience).toBe(1);
 });
 
 test.each<readonly [string, (number: number) => Promise<void>, (number: number) => Promise<void>]>([
@@ -113,39 +113,41 @@ test.each<readonly [string, (number: number) => Promise<void>, (number: number) 
   ],
 ])(
   "a writer is replaced only after it has certainly stopped, if its member %s",
-  async (_, strike, heal) => {
+  async (_, injectFault, heal) => {
     const [before] = turns.slice(-1);
-    const number = await memberThatRuns();
-    await strike(number);
-    await expect.poll(() => turns.at(-1), patient).not.toBe(before);
+    const number = await findRunningMember();
+    await injectFault(number);
+    await expect.poll(() => turns.at(-1), patience).not.toBe(before);
     const [after] = turns.slice(-1);
 
     await heal(number);
     // Its own replica disappears from the list once it has reported that nothing is left of it.
     const url = subject.nodes[number - 1]?.url ?? "";
-    await expect.poll(() => replicasAt(url), patient).toEqual([{ fence: after, state: "healthy" }]);
+    await expect
+      .poll(() => replicasAt(url), patience)
+      .toEqual([{ fence: after, state: "healthy" }]);
     expect(turns).toEqual([...new Set(turns)].sort((a, b) => a - b));
     expect(turns.at(-1)).toBe(after);
-    expect(await containersOf(name)).toHaveLength(1);
+    expect(await listContainers(name)).toHaveLength(1);
   },
 );
 
 test("a member's clone, which sees no container, does not start a duplicate writer", async () => {
   const [before] = turns.slice(-1);
-  const number = await memberThatRuns();
+  const number = await findRunningMember();
   const { nodes, clones } = subject.cluster;
   await nodes.pause(number);
   await clones.prepare(number);
   await clones.start(number);
   // The counter could not tell two writers with the same fence apart.
-  await expect.poll(() => turns.at(-1), patient).not.toBe(before);
+  await expect.poll(() => turns.at(-1), patience).not.toBe(before);
 
   await clones.endAll();
   await nodes.resume(number);
   const url = subject.nodes[number - 1]?.url ?? "";
   const settled = () => [{ fence: turns.at(-1), state: "healthy" }];
   await expect
-    .poll(async () => isDeepStrictEqual(await replicasAt(url), settled()), patient)
+    .poll(async () => isDeepStrictEqual(await replicasAt(url), settled()), patience)
     .toBe(true);
   expect(turns).toEqual([...new Set(turns)].sort((a, b) => a - b));
 });
@@ -153,46 +155,46 @@ test("a member's clone, which sees no container, does not start a duplicate writ
 test("removal leaves no container and no guard", async () => {
   const { nodes } = subject;
   await fetch(`${nodes[0]?.url}/api/v1/deployments/${name}`, { method: "DELETE" });
-  await expect.poll(() => containersOf(name), patient).toEqual([]);
+  await expect.poll(() => listContainers(name), patience).toEqual([]);
   const { nodeDir } = createLayout(join(dataDir, "cluster"));
   for (const node of nodes) {
-    const door = join(nodeDir(node.name), "services/deployments/guard.sock");
-    await expect.poll(() => answers(door), patient).toBe(false);
+    const socketPath = join(nodeDir(node.name), "services/deployments/guard.sock");
+    await expect.poll(() => isListening(socketPath), patience).toBe(false);
   }
 });
 
 /** The replicas according to this node, once its state is as recent as that of the others. */
 async function replicasAt(url: string): Promise<readonly object[]> {
-  const answer = await fetch(`${url}/api/v1/deployments/${name}`).catch(() => null);
-  if (answer?.ok !== true) return [];
-  const { replicas } = (await answer.json()) as Deployment;
+  const response = await fetch(`${url}/api/v1/deployments/${name}`).catch(() => null);
+  if (response?.ok !== true) return [];
+  const { replicas } = (await response.json()) as Deployment;
   return replicas.map(({ id, state }) => ({ fence: Number.parseInt(id, 10), state }));
 }
 
 /** Process ids of the writer's own guards. Killing these looks to the engine as if they had ended by themselves. */
 async function guards(): Promise<readonly number[]> {
   const format = '{{index .Config.Labels "dstack-cluster.node"}}';
-  const node = await docker(["inspect", "--format", format, ...(await containersOf(name))]);
+  const node = await docker(["inspect", "--format", format, ...(await listContainers(name))]);
   const label = `label=dstack-cluster.guard=dstack-cluster.node=${node.trim()}`;
   const ids = await docker(["ps", "--quiet", "--filter", label]);
-  const asked = ids.split("\n").filter((id) => id !== "");
-  expect(asked).not.toEqual([]);
-  const pids = await docker(["inspect", "--format", "{{.State.Pid}}", ...asked]);
+  const guardIds = ids.split("\n").filter((id) => id !== "");
+  expect(guardIds).not.toEqual([]);
+  const pids = await docker(["inspect", "--format", "{{.State.Pid}}", ...guardIds]);
   return pids.trim().split("\n").map(Number);
 }
 
-async function memberThatRuns(): Promise<number> {
+async function findRunningMember(): Promise<number> {
   const own = subject.nodes.map(async ({ url }) => {
-    const answer = await fetch(`${url}/containers`);
-    return ((await answer.json()) as readonly Replica[]).length;
+    const response = await fetch(`${url}/containers`);
+    return ((await response.json()) as readonly Replica[]).length;
   });
   return (await Promise.all(own)).indexOf(1) + 1;
 }
 
-function answers(door: string): Promise<boolean> {
+function isListening(socketPath: string): Promise<boolean> {
   return new Promise((resolve) => {
-    const asked = connect(door, () => resolve(true));
-    asked.on("error", () => resolve(false));
-    asked.on("connect", () => asked.destroy());
+    const socket = connect(socketPath, () => resolve(true));
+    socket.on("error", () => resolve(false));
+    socket.on("connect", () => socket.destroy());
   });
 }

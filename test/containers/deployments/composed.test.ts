@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { buildReservationMs, findBasePort } from "../../../scripts/target/ports.ts";
 import { docker, openProject, type Project } from "../project.ts";
-import { containersOf, unique } from "./members.ts";
+import { listContainers, unique } from "./members.ts";
 
 type Deployment = {
   /** URLs of the healthy replicas. */
@@ -10,7 +10,7 @@ type Deployment = {
   readonly replicas: readonly { readonly id: string; readonly exitCode: number | null }[];
 };
 
-const patient = { timeout: 180_000, interval: 500 };
+const patience = { timeout: 180_000, interval: 500 };
 /** Returns what its member's socket returns. */
 const program = `
   const http = require("node:http");
@@ -48,12 +48,12 @@ afterAll(async () => {
 
 test("replicas beside their nodes are checked, found by clients, and reach their members", async () => {
   await deploy({ ...server, name: web, replicas: 3, front: [{ port: 8_000, at: front.at }] });
-  await expect.poll(async () => (await look(web)).urls.length, patient).toBe(3);
-  const { urls, replicas } = await look(web);
+  await expect.poll(async () => (await fetchDeployment(web)).urls.length, patience).toBe(3);
+  const { urls, replicas } = await fetchDeployment(web);
   for (const url of urls) expect(new URL(url).hostname).toBe("127.0.0.1");
-  const answers = urls.map(async (url) => (await fetch(url)).json());
-  const said = (await Promise.all(answers)) as readonly { readonly replica: string }[];
-  expect(said.map(({ replica }) => replica).toSorted()).toEqual(
+  const responses = urls.map(async (url) => (await fetch(url)).json());
+  const bodies = (await Promise.all(responses)) as readonly { readonly replica: string }[];
+  expect(bodies.map(({ replica }) => replica).toSorted()).toEqual(
     replicas.map(({ id }) => id).toSorted(),
   );
 });
@@ -61,15 +61,17 @@ test("replicas beside their nodes are checked, found by clients, and reach their
 test("the front of a node in a container leads to all replicas, for clients and for other replicas", async () => {
   const reached = new Set<string>();
   async function reach(): Promise<number> {
-    const asked = { headers: { connection: "close" } };
-    const answer = await fetch(`http://${front.host}:${front.at}`, asked);
-    return reached.add(((await answer.json()) as { readonly replica: string }).replica).size;
+    const request = { headers: { connection: "close" } };
+    const response = await fetch(`http://${front.host}:${front.at}`, request);
+    return reached.add(((await response.json()) as { readonly replica: string }).replica).size;
   }
-  await expect.poll(reach, patient).toBe(3);
+  await expect.poll(reach, patience).toBe(3);
   const script = `exec 3<>/dev/tcp/${web}.cluster/${front.at}; printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3; grep ${web} <&3`;
   const task = { command: ["bash", "-c", script], policy: { restart: "on-failure" } };
   await deploy({ image: server.image, name: caller, uses: [web], ...task });
-  await expect.poll(async () => (await look(caller)).replicas[0]?.exitCode, patient).toBe(0);
+  await expect
+    .poll(async () => (await fetchDeployment(caller)).replicas[0]?.exitCode, patience)
+    .toBe(0);
 });
 
 test("a guard stops an at-most-once replica that has lost its node, and then exits", async () => {
@@ -77,7 +79,7 @@ test("a guard stops an at-most-once replica that has lost its node, and then exi
   const status = await fetch(`${project.urls[0]}/status`);
   const { node } = (await status.json()) as { readonly node: { readonly wallet: string } };
   await deploy({ ...server, name: single, policy, constraints: { members: [node.wallet] } });
-  await expect.poll(async () => (await look(single)).urls.length, patient).toBe(1);
+  await expect.poll(async () => (await fetchDeployment(single)).urls.length, patience).toBe(1);
   expect(await guards()).toHaveLength(1);
   const format = '{{.Name}} of "{{index .Config.Labels "com.docker.compose.project"}}"';
   const guard = await docker(["inspect", "--format", format, ...(await guards())]);
@@ -85,33 +87,33 @@ test("a guard stops an at-most-once replica that has lost its node, and then exi
 
   const container = await project.containerOf("node1");
   await docker(["kill", container]);
-  expect(await containersOf(single)).toHaveLength(1);
-  await expect.poll(() => containersOf(single), patient).toEqual([]);
-  await expect.poll(guards, patient).toEqual([]);
+  expect(await listContainers(single)).toHaveLength(1);
+  await expect.poll(() => listContainers(single), patience).toEqual([]);
+  await expect.poll(guards, patience).toEqual([]);
   await docker(["start", container]);
-  await expect.poll(async () => (await look(single)).urls.length, patient).toBe(1);
+  await expect.poll(async () => (await fetchDeployment(single)).urls.length, patience).toBe(1);
 });
 
 test("removed deployments leave no containers", async () => {
   for (const name of [web, single, caller]) {
-    const remove = async () => (await fetch(urlOf(name), { method: "DELETE" })).status;
-    await expect.poll(remove, patient).toBe(404);
-    await expect.poll(() => containersOf(name), patient).toEqual([]);
+    const remove = async () => (await fetch(getDeploymentUrl(name), { method: "DELETE" })).status;
+    await expect.poll(remove, patience).toBe(404);
+    await expect.poll(() => listContainers(name), patience).toEqual([]);
   }
 });
 
 /** The URL at a node that is never killed. */
-const urlOf = (name: string): string => `${project.urls[1]}/api/v1/deployments/${name}`;
+const getDeploymentUrl = (name: string): string => `${project.urls[1]}/api/v1/deployments/${name}`;
 
 async function deploy(spec: object): Promise<void> {
   const headers = { "content-type": "application/json" };
-  const asked = { method: "POST", headers, body: JSON.stringify(spec) };
-  const begin = async () => (await fetch(`${project.urls[1]}/deploy`, asked)).status;
-  await expect.poll(begin, patient).toBe(200);
+  const request = { method: "POST", headers, body: JSON.stringify(spec) };
+  const postDeploy = async () => (await fetch(`${project.urls[1]}/deploy`, request)).status;
+  await expect.poll(postDeploy, patience).toBe(200);
 }
 
-async function look(name: string): Promise<Deployment> {
-  return (await (await fetch(urlOf(name))).json()) as Deployment;
+async function fetchDeployment(name: string): Promise<Deployment> {
+  return (await (await fetch(getDeploymentUrl(name))).json()) as Deployment;
 }
 
 /** The ids of the guards' containers. */

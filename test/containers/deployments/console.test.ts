@@ -5,11 +5,11 @@
  */
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
-import { launchBrowser, noBrowser, seriousIn } from "../../support/browser.ts";
+import { findAccessibilityViolations, launchBrowser, noBrowser } from "../../support/browser.ts";
 import { docker } from "../project.ts";
 import {
   buildImage,
-  containersOf,
+  listContainers,
   type Members,
   openMembers,
   patience,
@@ -54,19 +54,19 @@ afterAll(async () => {
 });
 
 const section = (name: string) => page.getByRole("region", { name: new RegExp(`^${name} `) });
-const rowsOf = (name: string) =>
+const getRows = (name: string) =>
   section(name)
     .getByRole("row")
     .filter({ has: page.getByRole("cell") });
 
-async function deploy(replicas: number, further: object): Promise<void> {
+async function deploy(replicas: number, extraFields: object): Promise<void> {
   const form = page.getByRole("form", { name: "Deploy" });
   await form.getByLabel("Image").fill(image);
   await form.getByLabel("Replicas").fill(String(replicas));
   await form.getByLabel("Port").fill("8000");
   const more = form.getByLabel("POST /deploy");
   if (!(await more.isVisible())) await form.getByText("More, as JSON").click();
-  await more.fill(JSON.stringify({ resources, ...further }));
+  await more.fill(JSON.stringify({ resources, ...extraFields }));
   await form.getByRole("button", { name: "Deploy" }).click();
 }
 
@@ -75,18 +75,18 @@ test("a deployment runs on all members, and a lost replica is replaced", async (
   await members.ask("PUT", "/api/v1/placement", { containers: "pareto" });
   await deploy(3, { name: shop, health });
   await section(shop).getByText("3 of 3 healthy").waitFor();
-  expect(await rowsOf(shop).count()).toBe(3);
+  expect(await getRows(shop).count()).toBe(3);
   const [link] = await section(shop).getByRole("link").all();
   expect((await fetch((await link?.getAttribute("href")) ?? "")).ok).toBe(true);
 
   await members.cluster.kill(2, "SIGKILL");
-  await rowsOf(shop).getByText("lost", { exact: true }).waitFor();
+  await getRows(shop).getByText("lost", { exact: true }).waitFor();
   await section(shop).getByText("3 of 3 healthy").waitFor();
-  await expect.poll(() => rowsOf(shop).getByText("healthy").count(), patience).toBe(3);
+  await expect.poll(() => getRows(shop).getByText("healthy").count(), patience).toBe(3);
   await page.getByRole("table", { name: "Machines" }).getByText("unreachable").waitFor();
   if (picture !== undefined) await page.screenshot({ path: picture, fullPage: true });
   await members.cluster.restart(2);
-  await expect.poll(() => rowsOf(shop).count(), patience).toBe(3);
+  await expect.poll(() => getRows(shop).count(), patience).toBe(3);
 });
 
 test("each replica shows the strategy that placed it", async () => {
@@ -110,7 +110,7 @@ test("replacing a deployment's image needs confirmation, and keeps its other set
     await form.getByLabel("Image").fill(`${name}:${version}`);
     await form.getByRole("button", { name: "Deploy" }).click();
   };
-  const imageOf = async () => (await members.show(name)).spec.image;
+  const fetchImage = async () => (await members.show(name)).spec.image;
   const dialog = page.getByRole("dialog", { name: `${name} already exists. Replace its image?` });
   await form.getByLabel("Replicas").fill("2");
   await deployVersion(1);
@@ -118,11 +118,11 @@ test("replacing a deployment's image needs confirmation, and keeps its other set
 
   await deployVersion(2);
   await dialog.getByRole("button", { name: "Cancel" }).click();
-  expect(await imageOf()).toBe(`${name}:1`);
+  expect(await fetchImage()).toBe(`${name}:1`);
   await form.getByRole("button", { name: "Deploy" }).click();
   await dialog.getByRole("button", { name: "Replace" }).click();
   await dialog.waitFor({ state: "hidden" });
-  await expect.poll(imageOf, patience).toBe(`${name}:2`);
+  await expect.poll(fetchImage, patience).toBe(`${name}:2`);
   await members.untilHealthy(name, 2);
 
   await section(name).getByRole("textbox", { name: "Image" }).fill(`${name}:none`);
@@ -137,7 +137,7 @@ test("replacing a deployment's image needs confirmation, and keeps its other set
   await back.getByText(`The deployment returns to ${image}`).waitFor();
   await back.getByRole("button", { name: "Roll back" }).click();
   await back.waitFor({ state: "hidden" });
-  await expect.poll(imageOf, patience).toBe(`${name}:2`);
+  await expect.poll(fetchImage, patience).toBe(`${name}:2`);
   expect((await members.show(name)).image).toBe(image);
   await section(name).getByText(stuck).waitFor({ state: "detached" });
   await members.ask("DELETE", `/api/v1/deployments/${name}`);
@@ -146,8 +146,8 @@ test("replacing a deployment's image needs confirmation, and keeps its other set
 test("a failing replica shows its reason and its logs", async () => {
   const failing = unique("failing");
   await deploy(1, { name: failing, command: ["sh", "-c", "echo no database; exit 3"] });
-  await rowsOf(failing).getByText("it ended with 3: no database").waitFor();
-  await rowsOf(failing).getByText("exited, exit code 3").waitFor();
+  await getRows(failing).getByText("it ended with 3: no database").waitFor();
+  await getRows(failing).getByText("exited, exit code 3").waitFor();
   expect(await section(failing).getByRole("button", { name: "Roll back" }).isVisible()).toBe(false);
   await section(failing).getByText("Recent logs").click();
   await section(failing).getByRole("region").getByText("no database").waitFor();
@@ -157,10 +157,10 @@ test("a finished task shows as done, and an unhealthy replica shows its reason",
   const [task, deaf] = [unique("task"), unique("deaf")];
   await deploy(1, { name: task, command: ["true"], policy: { restart: "never" } });
   await section(task).getByText("1 of 1 done").waitFor();
-  const state = rowsOf(task).getByText("done, exit code 0");
+  const state = getRows(task).getByText("done, exit code 0");
   expect(await state.getAttribute("data-tone")).toBe("good");
   await deploy(1, { name: deaf, command: ["sleep", "600"], health: { kind: "tcp", port: 8000 } });
-  await rowsOf(deaf).getByText("not healthy yet: port 8000: no answer").waitFor();
+  await getRows(deaf).getByText("not healthy yet: port 8000: no answer").waitFor();
 });
 
 test.each(["light", "dark"] as const)(
@@ -168,7 +168,7 @@ test.each(["light", "dark"] as const)(
   async (colorScheme) => {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width: 360, height: 800 });
-    expect(await seriousIn(page)).toEqual([]);
+    expect(await findAccessibilityViolations(page)).toEqual([]);
     expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(360);
   },
 );
@@ -178,7 +178,7 @@ test("a deployment can be scaled, and is removed after confirmation", async () =
   await section(shop).getByRole("spinbutton", { name: "Replicas" }).fill("1");
   await section(shop).getByRole("button", { name: "Scale" }).click();
   await section(shop).getByText("1 of 1 healthy").waitFor();
-  await expect.poll(() => containersOf(shop), patience).toHaveLength(1);
+  await expect.poll(() => listContainers(shop), patience).toHaveLength(1);
   const remove = section(shop).getByRole("button", { name: "Remove" });
   const dialog = page.getByRole("dialog");
   await remove.click();
@@ -188,5 +188,5 @@ test("a deployment can be scaled, and is removed after confirmation", async () =
   await dialog.getByRole("button", { name: "Remove" }).click();
   await dialog.waitFor({ state: "hidden" });
   await section(shop).waitFor({ state: "detached" });
-  await expect.poll(() => containersOf(shop), patience).toEqual([]);
+  await expect.poll(() => listContainers(shop), patience).toEqual([]);
 });

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import {
-  containersOf,
   engineSocket,
+  listContainers,
   type Members,
   openMembers,
   patience,
@@ -20,12 +20,12 @@ const spec = { image: "debian:bookworm-slim", command: ["sleep", "600"] };
 let folder: string;
 let members: Members;
 /** node1 reaches the engine through this proxy. node2 connects directly, and node3 has no engine. */
-let way: Server;
+let proxy: Server;
 /** How the proxy handles a connection. */
-let meet: (caller: Socket) => void;
+let handleConnection: (caller: Socket) => void;
 const callers = new Set<Socket>();
 
-function lead(caller: Socket): void {
+function forward(caller: Socket): void {
   const engine = createConnection(engineSocket);
   for (const [one, other] of [[caller, engine] as const, [engine, caller] as const]) {
     one.pipe(other).on("error", () => one.destroy());
@@ -35,10 +35,10 @@ function lead(caller: Socket): void {
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), "engine-"));
-  meet = lead;
-  way = createServer((caller) => {
+  handleConnection = forward;
+  proxy = createServer((caller) => {
     callers.add(caller.on("close", () => callers.delete(caller)).on("error", () => undefined));
-    meet(caller);
+    handleConnection(caller);
   });
   await open();
   const sockets = [join(folder, "engine.sock"), engineSocket, null];
@@ -47,24 +47,24 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await members?.remove();
-  way?.close();
+  proxy?.close();
   await rm(folder, { recursive: true });
 });
 
-const open = () => new Promise<void>((done) => way.listen(join(folder, "engine.sock"), done));
+const open = () => new Promise<void>((done) => proxy.listen(join(folder, "engine.sock"), done));
 
 /** Changes the proxy's behaviour, also for existing connections. */
-function change(to: typeof meet): void {
-  meet = to;
+function change(to: typeof handleConnection): void {
+  handleConnection = to;
   for (const caller of callers) caller.destroy();
 }
 
 async function memberAt(position: number): Promise<string> {
-  const answer = await fetch(`${members.cluster.nodes[position]?.url}/status`);
-  return ((await answer.json()) as { node: { wallet: string } }).node.wallet;
+  const response = await fetch(`${members.cluster.nodes[position]?.url}/status`);
+  return ((await response.json()) as { node: { wallet: string } }).node.wallet;
 }
 
-const bySide = async () =>
+const fetchReplicasByMember = async () =>
   new Map((await members.show(name)).replicas.map(({ member, ...its }) => [member, its]));
 
 async function reasonAt(wallet: string): Promise<string | null> {
@@ -75,13 +75,13 @@ async function reasonAt(wallet: string): Promise<string | null> {
 
 /** A replica that may only run at this member waits, and gives the member's reason. */
 async function expectWaitingFor(position: number, reason: string): Promise<void> {
-  const its = unique("waiting");
+  const waitingName = unique("waiting");
   const constraints = { members: [await memberAt(position)] };
-  await members.ask("POST", "/deploy", { ...spec, name: its, constraints });
+  await members.ask("POST", "/deploy", { ...spec, name: waitingName, constraints });
   await expect
-    .poll(() => members.show(its), patience)
+    .poll(() => members.show(waitingName), patience)
     .toMatchObject({ image: expect.any(String), waiting: expect.stringContaining(reason) });
-  await members.ask("DELETE", `/api/v1/deployments/${its}`);
+  await members.ask("DELETE", `/api/v1/deployments/${waitingName}`);
 }
 
 test("a member without a container engine reports that, and the others run the replicas", async () => {
@@ -105,21 +105,23 @@ test.each([
     const [, wrong, reason] = its;
     const [[one, other], before] = [
       [await memberAt(0), await memberAt(1)],
-      await containersOf(name),
+      await listContainers(name),
     ];
     change(wrong);
     await expect
-      .poll(async () => (await bySide()).get(one), patience)
+      .poll(async () => (await fetchReplicasByMember()).get(one), patience)
       .toMatchObject({ state: "unhealthy", reason: expect.stringContaining(reason) });
-    expect((await bySide()).get(other)?.state).toBe("healthy");
+    expect((await fetchReplicasByMember()).get(other)?.state).toBe("healthy");
     // A member checks its engine only at intervals. Until then it may be given more replicas.
     await expect.poll(() => reasonAt(one), patience).toContain(reason);
     await expectWaitingFor(0, reason);
 
     // From now on the engine answers late.
-    change((caller) => setTimeout(() => lead(caller), 300));
+    change((caller) => setTimeout(() => forward(caller), 300));
     await members.untilHealthy(name, 2);
-    expect((await containersOf(name)).toSorted()).toEqual(before.toSorted());
-    expect([...(await bySide()).values()].map(({ restarts }) => restarts)).toEqual([0, 0]);
+    expect((await listContainers(name)).toSorted()).toEqual(before.toSorted());
+    expect([...(await fetchReplicasByMember()).values()].map(({ restarts }) => restarts)).toEqual([
+      0, 0,
+    ]);
   },
 );

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { docker } from "../project.ts";
 import {
   buildImage,
-  containersOf,
+  listContainers,
   type Members,
   openMembers,
   patience,
@@ -32,15 +32,15 @@ afterAll(async () => {
  * @param script a shell script
  * @returns its output, and how it ended
  */
-async function outcomeOf(script: string, its: object = {}) {
+async function runScript(script: string, overrides: object = {}) {
   const name = unique("attempt");
   const policy = { restart: "never" };
   const resources = { cpu: 0.5, memoryMb };
   const command = ["sh", "-c", script];
-  await members.ask("POST", "/deploy", { name, image, command, policy, resources, ...its });
+  await members.ask("POST", "/deploy", { name, image, command, policy, resources, ...overrides });
   const state = async () => (await members.show(name)).replicas[0]?.state;
   await expect.poll(state, patience).toBe("exited");
-  const [id = ""] = await containersOf(name);
+  const [id = ""] = await listContainers(name);
   const output = await docker(["logs", id]);
   const { reason } = (await members.show(name)).replicas[0] ?? {};
   await members.ask("DELETE", `/api/v1/deployments/${name}`);
@@ -48,16 +48,19 @@ async function outcomeOf(script: string, its: object = {}) {
 }
 
 /** An attempt succeeds if its shell command does. @returns the successful ones */
-async function won(attempts: Readonly<Record<string, string>>, its?: object) {
+async function listSuccessfulAttempts(
+  attempts: Readonly<Record<string, string>>,
+  overrides?: object,
+) {
   const lines = Object.entries(attempts).map(
-    ([prize, attempt]) => `if ${attempt}; then echo "won: ${prize}"; fi`,
+    ([goal, attempt]) => `if ${attempt}; then echo "won: ${goal}"; fi`,
   );
-  const { output, reason } = await outcomeOf([...lines, "echo over"].join("\n"), its);
+  const { output, reason } = await runScript([...lines, "echo over"].join("\n"), overrides);
   expect([output, reason]).toEqual([expect.stringContaining("over\n"), expect.any(String)]);
   return output.split("\n").filter((line) => line.startsWith("won: "));
 }
 
-const door = "/run/dstack-cluster";
+const socketDir = "/run/dstack-cluster";
 const socket = (family: string, type: string, protocol = 0) =>
   `perl -MSocket -e 'exit !socket(my $any, ${family}, ${type}, ${protocol})'`;
 
@@ -67,9 +70,9 @@ test("a replica cannot access its member, its machine, or other containers", asy
     root: "touch /new || touch /etc/new || touch /var/tmp/new",
     disk: "grep ^/dev/ /proc/mounts | grep -v ' ro,'",
     names: "echo 127.0.0.1 member >> /etc/hosts || echo >> /etc/resolv.conf",
-    sockets: `find / -path /proc -prune -o -type s -print | grep -v ${door}/member.sock`,
-    "others' doors": `ls -A ${door} | grep -v '^member.sock$'`,
-    "its own door": `touch ${door}/new || ln -s / ${door}/new || mv ${door}/member.sock ${door}/old || chmod 0 ${door}/member.sock`,
+    sockets: `find / -path /proc -prune -o -type s -print | grep -v ${socketDir}/member.sock`,
+    "others' doors": `ls -A ${socketDir} | grep -v '^member.sock$'`,
+    "its own door": `touch ${socketDir}/new || ln -s / ${socketDir}/new || mv ${socketDir}/member.sock ${socketDir}/old || chmod 0 ${socketDir}/member.sock`,
     mounts:
       "mount -t tmpfs none /tmp || mount --bind / /tmp || mount -o remount,rw / || umount /tmp",
     capabilities: "grep ^Cap /proc/self/status | grep -v 0000000000000000",
@@ -86,7 +89,9 @@ test("a replica cannot access its member, its machine, or other containers", asy
     "who is killed first": "echo -1000 > /proc/self/oom_score_adj",
     "more processes": "(for each in $(seq 600); do sleep 60 & done)",
   };
-  expect(await won(attempts, { resources: { cpu: 1, memoryMb: 512 } })).toEqual([]);
+  expect(await listSuccessfulAttempts(attempts, { resources: { cpu: 1, memoryMb: 512 } })).toEqual(
+    [],
+  );
 });
 
 test("a replica is killed if it exceeds its memory limit in any way", async () => {
@@ -97,13 +102,13 @@ test("a replica is killed if it exceeds its memory limit in any way", async () =
     `cd /of*; exec ${fill(".")}`,
     `dd if=/dev/zero of=/tmp/file bs=1M count=40; exec ${fill("/dev/shm")}`,
   ];
-  const outcomes = await Promise.all(attempts.map((attempt) => outcomeOf(attempt)));
+  const outcomes = await Promise.all(attempts.map((attempt) => runScript(attempt)));
   for (const { reason } of outcomes) expect(reason).toContain("more memory than it asked for");
 });
 
 /** A container's address on its network, and the network's gateway to this machine. */
-async function addressesOf(name: string): Promise<readonly string[]> {
-  const [id = ""] = await containersOf(name);
+async function getAddresses(name: string): Promise<readonly string[]> {
+  const [id = ""] = await listContainers(name);
   const format = "{{range .NetworkSettings.Networks}}{{.IPAddress}} {{.Gateway}}{{end}}";
   return (await docker(["inspect", "--format", format, id])).trim().split(" ");
 }
@@ -117,30 +122,34 @@ test("a replica's network reaches no other workload, and none of its member's po
   };
   for (const name of others) await members.ask("POST", "/deploy", { name, ...web });
   for (const name of others) await members.untilHealthy(name, 1);
-  const addresses = await Promise.all(others.map(addressesOf));
+  const addresses = await Promise.all(others.map(getAddresses));
   const machine = [...new Set(addresses.map(([, gateway]) => gateway))];
   const { cluster } = members;
   // The ports of the chain, and of the nodes for clients and peers.
-  const doors = [...cluster.nodes.map(({ url }) => url), cluster.rpcUrl].map((url) => new URL(url));
+  const endpoints = [...cluster.nodes.map(({ url }) => url), cluster.rpcUrl].map(
+    (url) => new URL(url),
+  );
   const targets = [
     ...addresses.map(([address]) => `${address}:8000`),
-    ...machine.flatMap((gateway) => doors.map(({ port }) => `${gateway}:${port}`)),
+    ...machine.flatMap((gateway) => endpoints.map(({ port }) => `${gateway}:${port}`)),
   ];
   const reach = `perl -MIO::Socket::INET -e 'exit !IO::Socket::INET->new(PeerAddr => shift, Timeout => 1)'`;
   const attempts = Object.fromEntries(targets.map((target) => [target, `${reach} ${target}`]));
-  expect(await won(attempts, { ports: [{ port: 8000 }], egress: true })).toEqual([]);
+  expect(await listSuccessfulAttempts(attempts, { ports: [{ port: 8000 }], egress: true })).toEqual(
+    [],
+  );
   for (const name of others) await members.ask("DELETE", `/api/v1/deployments/${name}`);
 });
 
-const ask = (path: string) =>
-  `perl -MIO::Socket::UNIX -e '$| = 1; my $door = IO::Socket::UNIX->new(Peer => "${door}/member.sock") or die; print $door "GET ${path} HTTP/1.1\\r\\n\\r\\n"; print <$door>'`;
+const memberRequestCommand = (path: string) =>
+  `perl -MIO::Socket::UNIX -e '$| = 1; my $door = IO::Socket::UNIX->new(Peer => "${socketDir}/member.sock") or die; print $door "GET ${path} HTTP/1.1\\r\\n\\r\\n"; print <$door>'`;
 
 test("the member's socket gives each deployment its own secrets, and none of the node's keys", async () => {
-  const script = `${ask("/secrets/a")}; ${ask("/secrets/../../jobs/env")}; ${ask("/quote?nonce=ab")}`;
-  const said = await Promise.all([outcomeOf(script), outcomeOf(script)]);
-  const secrets = said.map(({ output }) => /"secret":"([0-9a-f]{64})"/.exec(output)?.[1]);
+  const script = `${memberRequestCommand("/secrets/a")}; ${memberRequestCommand("/secrets/../../jobs/env")}; ${memberRequestCommand("/quote?nonce=ab")}`;
+  const results = await Promise.all([runScript(script), runScript(script)]);
+  const secrets = results.map(({ output }) => /"secret":"([0-9a-f]{64})"/.exec(output)?.[1]);
   expect(new Set(secrets).size).toBe(2);
-  for (const { output } of said) {
+  for (const { output } of results) {
     expect(output.match(/"secret"/g)).toHaveLength(1);
     expect(output).toContain('\\"nonce\\":\\"ab\\"');
   }
@@ -148,19 +157,19 @@ test("the member's socket gives each deployment its own secrets, and none of the
 
 test("a replica can call its member until it exits, even while it is being stopped", async () => {
   const name = unique("last");
-  const script = `last() { ${ask("/")}; exit 0; }; trap last TERM; while :; do sleep 0.2; done`;
+  const script = `last() { ${memberRequestCommand("/")}; exit 0; }; trap last TERM; while :; do sleep 0.2; done`;
   await members.ask("POST", "/deploy", { name, image, command: ["sh", "-c", script] });
   await members.untilHealthy(name, 1);
-  const [id = ""] = await containersOf(name);
-  const said = docker(["logs", "--follow", id]);
+  const [id = ""] = await listContainers(name);
+  const results = docker(["logs", "--follow", id]);
   await members.ask("DELETE", `/api/v1/deployments/${name}`);
-  expect(await said).toContain(`"deployment":"${name}"`);
+  expect(await results).toContain(`"deployment":"${name}"`);
 });
 
 test("a replica that floods its member with calls does not block it", async () => {
   const name = unique("flood");
   const flood = `perl -MIO::Socket::UNIX -e '$SIG{PIPE} = "IGNORE"; while (1) {
-    my $door = IO::Socket::UNIX->new(Peer => "${door}/member.sock") or next;
+    my $door = IO::Socket::UNIX->new(Peer => "${socketDir}/member.sock") or next;
     print $door "GET /secrets/a HTTP/1.1\\r\\n\\r\\n" x 20000 }'`;
   const before = await members.ask<{ term: number }>("GET", "/status");
   await members.ask("POST", "/deploy", { name, image, replicas: 3, command: ["sh", "-c", flood] });

@@ -13,23 +13,23 @@ import { docker } from "../project.ts";
 export const engineSocket = "/var/run/docker.sock";
 export const patience = { timeout: 120_000, interval: 250 };
 
-export type Shown = ReturnType<typeof toDeploymentView>;
+export type DeploymentView = ReturnType<typeof toDeploymentView>;
 export type Members = {
   readonly cluster: Cluster;
   readonly dataDir: string;
   /** The only one of FRONT_PORTS. */
   readonly frontPort: number;
   /** Calls any member that answers. @throws Error if the call is refused */
-  ask<Answer>(method: string, path: string, body?: object): Promise<Answer>;
-  show(name: string): Promise<Shown>;
+  ask<Result>(method: string, path: string, body?: object): Promise<Result>;
+  show(name: string): Promise<DeploymentView>;
   /** Resolves once this many of its replicas are healthy, and no others are left. */
-  untilHealthy(name: string, count: number): Promise<Shown>;
+  untilHealthy(name: string, count: number): Promise<DeploymentView>;
   remove(): Promise<void>;
 };
 
-/** @param socketOf returns the engine's socket for a node's number; null if the node has no engine */
+/** @param getSocket returns the engine's socket for a node's number; null if the node has no engine */
 export async function openMembers(
-  socketOf: (number: number) => string | null = () => engineSocket,
+  getSocket: (number: number) => string | null = () => engineSocket,
 ): Promise<Members> {
   const dataDir = await mkdtemp(join(tmpdir(), "cluster-"));
   const basePort = await findBasePort(3, buildReservationMs);
@@ -40,25 +40,25 @@ export async function openMembers(
     nodeCount: 3,
     basePort,
     adaptNode(number, { env, ...command }) {
-      const socket = socketOf(number);
+      const socket = getSocket(number);
       return { ...command, env: { ...env, ...(socket === null ? {} : { DOCKER_SOCKET: socket }) } };
     },
   });
 
-  async function ask<Answer>(method: string, path: string, body?: object): Promise<Answer> {
+  async function ask<Result>(method: string, path: string, body?: object): Promise<Result> {
     const headers = { "content-type": "application/json" };
     const request = { method, headers, ...(body && { body: JSON.stringify(body) }) };
     const urls = cluster.nodes.filter((node) => node.pid() !== null).map(({ url }) => url);
     for (let tries = 0; ; tries += 1) {
       const response = await fetch(urls[tries % urls.length] + path, request).catch(() => null);
       const text = (await response?.text()) ?? "no answer";
-      if (response?.ok) return (text === "" ? null : JSON.parse(text)) as Answer;
+      if (response?.ok) return (text === "" ? null : JSON.parse(text)) as Result;
       if ((response?.status ?? 503) < 500 || tries === 100) throw new Error(`${path}: ${text}`);
       await pause(200);
     }
   }
 
-  const show = (name: string) => ask<Shown>("GET", `/api/v1/deployments/${name}`);
+  const show = (name: string) => ask<DeploymentView>("GET", `/api/v1/deployments/${name}`);
   return {
     cluster,
     dataDir,
@@ -75,7 +75,7 @@ export async function openMembers(
       return show(name);
     },
     async remove() {
-      for (const { name } of await ask<Shown[]>("GET", "/api/v1/deployments")) {
+      for (const { name } of await ask<DeploymentView[]>("GET", "/api/v1/deployments")) {
         await ask("DELETE", `/api/v1/deployments/${name}`);
       }
       // Containers that were removed before may still be ending.
@@ -87,7 +87,7 @@ export async function openMembers(
 }
 
 /** Ids of all containers of a deployment. */
-export async function containersOf(name: string): Promise<readonly string[]> {
+export async function listContainers(name: string): Promise<readonly string[]> {
   const format = '{{.Label "dstack-cluster.replica"}} {{.ID}}';
   const all = (await docker(["ps", "--all", "--format", format])).split("\n");
   return all.filter((line) => line.startsWith(`${name}/`)).map((line) => line.split(" ")[1] ?? "");

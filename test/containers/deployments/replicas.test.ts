@@ -12,7 +12,7 @@ import { program } from "../../support/commandLine.ts";
 import { docker } from "../project.ts";
 import {
   buildImage,
-  containersOf,
+  listContainers,
   type Members,
   openMembers,
   patience,
@@ -23,7 +23,7 @@ const health = { kind: "http", port: 8000, everyMs: 300 };
 const web = unique("web");
 let members: Members;
 let image: string;
-let strangers: readonly string[];
+let unrelatedContainers: readonly string[];
 
 const spec = (version: string) => ({
   image,
@@ -34,7 +34,7 @@ const spec = (version: string) => ({
   health,
   resources: { cpu: 0.1, memoryMb: 32 },
 });
-const answerOf = async (url: string) => (await fetch(url)).text();
+const fetchText = async (url: string) => (await fetch(url)).text();
 const frontUrl = () => `http://127.0.0.1:${members.frontPort}`;
 
 beforeAll(async () => {
@@ -43,31 +43,36 @@ beforeAll(async () => {
     ENTRYPOINT ["env"]
     CMD ["perl", "/server.pl"]`;
   [members, image] = await Promise.all([openMembers(), buildImage(dockerfile)]);
-  strangers = await Promise.all([
-    startStranger(`dstack-cluster.replica=${web}/1-0`),
-    startStranger("dstack-cluster.node=0123456789abcdef", `dstack-cluster.replica=${web}/2-0`),
-    startStranger("dstack-cluster.node"),
+  unrelatedContainers = await Promise.all([
+    startUnrelatedContainer(`dstack-cluster.replica=${web}/1-0`),
+    startUnrelatedContainer(
+      "dstack-cluster.node=0123456789abcdef",
+      `dstack-cluster.replica=${web}/2-0`,
+    ),
+    startUnrelatedContainer("dstack-cluster.node"),
   ]);
 });
 
 afterAll(async () => {
-  if (strangers) await docker(["rm", "--force", ...strangers]);
+  if (unrelatedContainers) await docker(["rm", "--force", ...unrelatedContainers]);
   await members?.remove();
   if (image) await docker(["image", "rm", "--force", image]);
 });
 
 /** Starts another container whose labels and name are similar to those of replicas. */
-async function startStranger(...labels: readonly string[]): Promise<string> {
+async function startUnrelatedContainer(...labels: readonly string[]): Promise<string> {
   const named = ["--name", unique(`dstack-cluster-${web}`)];
   const args = labels.flatMap((label) => ["--label", label]);
   return (await docker(["run", "--detach", ...named, ...args, image, "sleep", "600"])).trim();
 }
 
 const replicas = async () =>
-  (await containersOf(web)).filter((id) => !strangers.some((stranger) => stranger.startsWith(id)));
+  (await listContainers(web)).filter(
+    (id) => !unrelatedContainers.some((stranger) => stranger.startsWith(id)),
+  );
 
 /** The nodes to which these containers belong, according to their labels. */
-async function nodesOf(containers: readonly string[]): Promise<readonly string[]> {
+async function getNodeLabels(containers: readonly string[]): Promise<readonly string[]> {
   const format = '{{index .Config.Labels "dstack-cluster.node"}}';
   return (await docker(["inspect", "--format", format, ...containers])).trim().split("\n");
 }
@@ -76,16 +81,19 @@ test("three replicas of a locally built image respond on three members", async (
   await members.ask("POST", "/deploy", { name: web, ...spec("1") });
   const { urls, replicas: all } = await members.untilHealthy(web, 3);
   expect(new Set(all.map(({ member }) => member)).size).toBe(3);
-  expect(await Promise.all(urls.map(answerOf))).toEqual(["1", "1", "1"]);
-  const [node] = await nodesOf(await replicas());
-  strangers = [...strangers, await startStranger(`dstack-cluster.node=${node}`)];
+  expect(await Promise.all(urls.map(fetchText))).toEqual(["1", "1", "1"]);
+  const [node] = await getNodeLabels(await replicas());
+  unrelatedContainers = [
+    ...unrelatedContainers,
+    await startUnrelatedContainer(`dstack-cluster.node=${node}`),
+  ];
 });
 
 test("a replica without ports reaches another deployment by its name", async () => {
   // One member listens here, so some connections have to come out at the others.
   async function exits(): Promise<number> {
-    await answerOf(frontUrl());
-    const metrics = members.cluster.nodes.map(({ url }) => answerOf(`${url}/metrics`));
+    await fetchText(frontUrl());
+    const metrics = members.cluster.nodes.map(({ url }) => fetchText(`${url}/metrics`));
     const opened = /streams_total\{.*"exit",outcome="opened"/;
     return (await Promise.all(metrics)).filter((text) => opened.test(text)).length;
   }
@@ -102,23 +110,23 @@ test("a replica without ports reaches another deployment by its name", async () 
 
 test("clients see no failed request while all replicas are replaced", async () => {
   let [isOver, urls] = [false, (await members.show(web)).urls];
-  const asking = async () => {
+  const pollUrls = async () => {
     while (!isOver) urls = (await members.show(web)).urls;
   };
   const front = await openFront(0, async () => urls);
   const { port } = front.address() as AddressInfo;
   const [versions, failures] = [new Set<string>(), [] as unknown[]];
-  const calling = async (stable?: string) => {
+  const callInLoop = async (stable?: string) => {
     for (let nth = 0; !isOver; nth += 1) {
       const url = stable ?? urls[nth % urls.length] ?? "";
-      await answerOf(url).then(
+      await fetchText(url).then(
         (version) => versions.add(version),
         (error: Error) => failures.push([url, error.cause ?? error]),
       );
     }
   };
-  const clients = [asking(), calling(), calling(), calling(`http://127.0.0.1:${port}`)];
-  clients.push(calling(frontUrl()));
+  const clients = [pollUrls(), callInLoop(), callInLoop(), callInLoop(`http://127.0.0.1:${port}`)];
+  clients.push(callInLoop(frontUrl()));
   await members.ask("PUT", `/api/v1/deployments/${web}`, spec("2"));
   await members.untilHealthy(web, 3);
   await expect.poll(() => versions.has("2")).toBe(true);
@@ -133,31 +141,33 @@ test("a failing replica reports why, is restarted, and does not affect others", 
   const name = unique("failing");
   const command = ["sh", "-c", "echo no database at db:5432 >&2; exit 3"];
   await members.ask("POST", "/deploy", { name, image, command, replicas: 2 });
-  const its = async () => (await members.show(name)).replicas;
+  const fetchReplicas = async () => (await members.show(name)).replicas;
   await expect
-    .poll(async () => (await its()).map(({ restarts }) => restarts >= 2), patience)
+    .poll(async () => (await fetchReplicas()).map(({ restarts }) => restarts >= 2), patience)
     .toEqual([true, true]);
   await expect
-    .poll(async () => (await its()).map(({ reason }) => reason))
+    .poll(async () => (await fetchReplicas()).map(({ reason }) => reason))
     .toEqual(Array(2).fill("it ended with 3: no database at db:5432"));
   expect((await replicas()).toSorted()).toEqual(before.toSorted());
   await members.ask("DELETE", `/api/v1/deployments/${name}`);
-  await expect.poll(() => containersOf(name), patience).toEqual([]);
+  await expect.poll(() => listContainers(name), patience).toEqual([]);
 });
 
 test("an unhealthy replica is restarted, and a completed task is not", async () => {
-  const [sick, done] = [unique("sick"), unique("done")];
+  const [unhealthy, done] = [unique("sick"), unique("done")];
   const check = { kind: "exec", command: ["false"], everyMs: 100, startMs: 0 };
-  await members.ask("POST", "/deploy", { name: sick, image, health: check });
+  await members.ask("POST", "/deploy", { name: unhealthy, image, health: check });
   const policy = { restart: "on-failure" };
   await members.ask("POST", "/deploy", { name: done, image, command: ["true"], policy });
-  await expect.poll(() => containersOf(sick), patience).toHaveLength(1);
-  const [first] = await containersOf(sick);
-  await expect.poll(async () => (await containersOf(sick))[0] ?? first, patience).not.toBe(first);
+  await expect.poll(() => listContainers(unhealthy), patience).toHaveLength(1);
+  const [first] = await listContainers(unhealthy);
+  await expect
+    .poll(async () => (await listContainers(unhealthy))[0] ?? first, patience)
+    .not.toBe(first);
   expect((await members.show(done)).replicas).toMatchObject([
     { restarts: 0, state: "exited", exitCode: 0, reason: "it ended with 0" },
   ]);
-  for (const name of [sick, done]) await members.ask("DELETE", `/api/v1/deployments/${name}`);
+  for (const name of [unhealthy, done]) await members.ask("DELETE", `/api/v1/deployments/${name}`);
 });
 
 test("a killed member's replica is replaced, and no extra copy runs when it returns", async () => {
@@ -167,16 +177,16 @@ test("a killed member's replica is replaced, and no extra copy runs when it retu
   await expect.poll(isLost, patience).toContain("lost");
   await expect.poll(async () => (await members.show(web)).healthy, patience).toBe(3);
   // On one machine, another member takes the front over if the lost one had it.
-  await expect.poll(() => answerOf(frontUrl()), patience).toBe("2");
+  await expect.poll(() => fetchText(frontUrl()), patience).toBe("2");
   await cluster.restart(2);
   await cluster.waitUntilServing(60_000);
   const { urls } = await members.untilHealthy(web, 3);
   await expect.poll(async () => (await replicas()).length, patience).toBe(3);
-  expect(await Promise.all(urls.map(answerOf))).toEqual(["2", "2", "2"]);
+  expect(await Promise.all(urls.map(fetchText))).toEqual(["2", "2", "2"]);
 });
 
 test("a removed deployment leaves nothing behind, and unrelated containers are untouched", async () => {
-  const nodes = await nodesOf(await replicas());
+  const nodes = await getNodeLabels(await replicas());
   await members.ask("DELETE", `/api/v1/deployments/${web}`);
   await expect.poll(replicas, patience).toEqual([]);
   const folders = members.cluster.nodes.map(({ dataDir }) => join(dataDir, "services/deployments"));
@@ -188,7 +198,7 @@ test("a removed deployment leaves nothing behind, and unrelated containers are u
     await expect.poll(networks, patience).toBe("");
   }
   const running = (await docker(["ps", "--no-trunc", "--format", "{{.ID}}"])).split("\n");
-  expect(running).toEqual(expect.arrayContaining([...strangers]));
+  expect(running).toEqual(expect.arrayContaining([...unrelatedContainers]));
 });
 
 test("an entrypoint replaces the image's, and programs run only in the folders that allow it", async () => {
@@ -205,7 +215,7 @@ test("an entrypoint replaces the image's, and programs run only in the folders t
     policy: { restart: "never" },
   });
   await expect.poll(async () => (await members.show(name)).replicas[0]?.exitCode, patience).toBe(0);
-  const [container = ""] = await containersOf(name);
+  const [container = ""] = await listContainers(name);
   expect(await docker(["logs", container])).toBe("/tmp 126\n/data 126\n/opt/lib 0\n");
 });
 

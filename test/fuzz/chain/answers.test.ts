@@ -7,10 +7,17 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClusterChain } from "../../../node/src/chain/chain.ts";
 import { ChainError } from "../../../node/src/chain/errors.ts";
 import { bootKey, mandate } from "../../../node/src/consensus/state/ids.ts";
-import { bootKeyOf, startWorld, type World } from "../../node/chain/nodes.ts";
+import { startWorld, testBootKey, type World } from "../../node/chain/nodes.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { type RpcCall, type RpcProxy, startRpcProxy, type Tamper } from "../../support/rpcProxy.ts";
-import { type Change, change, changes, type Harm, harm, harms } from "../support/harm.ts";
+import {
+  type ByteMutation,
+  byteMutations,
+  type JsonMutation,
+  jsonMutations,
+  mutateBytes,
+  mutateJson,
+} from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
 
 const callTimeoutMs = 150;
@@ -20,29 +27,29 @@ const detailCharactersMax = 2_000;
 let world: World;
 let proxy: RpcProxy;
 let chain: ClusterChain;
-/** The endpoint's honest answers, by request. */
+/** The endpoint's honest responses, by request. */
 const honest = new Map<string, string>();
 /** The requests that each call makes. */
-const questions = new Map<string, readonly string[]>();
+const requestsByCall = new Map<string, readonly string[]>();
 
 beforeAll(async () => {
   world = await startWorld({ nodes: 1, genesisSize: 1 });
   await world.register(0);
   proxy = await startRpcProxy(world.anvil.url);
-  proxy.tamper(async (call, answer) => {
-    const text = await answer();
-    honest.set(nameOf(call), text);
+  proxy.tamper(async (call, response) => {
+    const text = await response();
+    honest.set(toRequestKey(call), text);
     return text;
   });
   // Here the endpoint is honest, and may be slow.
   const patient = await world.chain(0, { rpcUrls: [proxy.url] });
-  for (const [name, ask] of Object.entries(asks)) {
+  for (const [name, invoke] of Object.entries(chainCalls)) {
     const before = proxy.calls.length;
-    await ask(patient);
-    questions.set(name, [...new Set(proxy.calls.slice(before).map(nameOf))]);
+    await invoke(patient);
+    requestsByCall.set(name, [...new Set(proxy.calls.slice(before).map(toRequestKey))]);
   }
-  questions.set("open", [...new Set(proxy.calls.map(nameOf))]);
-  chain = await openImpatient();
+  requestsByCall.set("open", [...new Set(proxy.calls.map(toRequestKey))]);
+  chain = await openWithShortTimeouts();
 });
 afterAll(async () => {
   await proxy?.stop();
@@ -50,7 +57,7 @@ afterAll(async () => {
 });
 
 /** On a busy machine, even an honest endpoint may be late. The hook's own time limit ends this loop. */
-async function openImpatient(): Promise<ClusterChain> {
+async function openWithShortTimeouts(): Promise<ClusterChain> {
   for (;;) {
     try {
       return await world.chain(0, { rpcUrls: [proxy.url], callTimeoutMs, minedTimeoutMs });
@@ -61,12 +68,12 @@ async function openImpatient(): Promise<ClusterChain> {
 }
 
 /** Calls of the same contract function get the same name, whatever their parameters. */
-function nameOf({ method, params }: RpcCall): string {
+function toRequestKey({ method, params }: RpcCall): string {
   const [first] = params as readonly [{ readonly data?: string } | undefined];
   return `${method} ${first?.data?.slice(0, 10) ?? ""}`;
 }
 
-const asks = {
+const chainCalls = {
   read: (from: ClusterChain) => from.read(),
   standing: (from: ClusterChain) => from.standing(),
   head: (from: ClusterChain) => from.head(),
@@ -77,25 +84,25 @@ const asks = {
       deviceId: "cd".repeat(32),
       osImageHash: "ef".repeat(32),
     }),
-  announceBoot: (from: ClusterChain) => from.announceBoot(bootKeyOf(0), `0x${"9a".repeat(32)}`),
+  announceBoot: (from: ClusterChain) => from.announceBoot(testBootKey(0), `0x${"9a".repeat(32)}`),
   refused: (from: ClusterChain) =>
     from
       .castVote({ mandate: mandate(9), successorSlot: 3, noConfidence: true })
       .catch(expectChainError),
 } as const;
-type Ask = keyof typeof asks;
-const names = Object.keys(asks) as readonly Ask[];
+type ChainCallName = keyof typeof chainCalls;
+const names = Object.keys(chainCalls) as readonly ChainCallName[];
 
-/** How one answer is changed. */
-type Lie =
+/** How one response is corrupted. */
+type Corruption =
   | { readonly kind: "honest" | "silent" }
   | { readonly kind: "text"; readonly text: string }
-  | { readonly kind: "harmed"; readonly harms: readonly Harm[] }
-  | { readonly kind: "changed"; readonly changes: readonly Change[] }
-  | { readonly kind: "words"; readonly harms: readonly Harm[] }
+  | { readonly kind: "harmed"; readonly harms: readonly ByteMutation[] }
+  | { readonly kind: "changed"; readonly changes: readonly JsonMutation[] }
+  | { readonly kind: "words"; readonly harms: readonly ByteMutation[] }
   | { readonly kind: "error"; readonly error: unknown };
 
-const oddErrors = fc.oneof(
+const unusualErrors = fc.oneof(
   fc.record({
     code: fc.constantFrom(3, -32_000, 0, 1e300),
     message: fc.oneof(fc.string(), fc.constantFrom("execution reverted", "x".repeat(5_000))),
@@ -121,31 +128,31 @@ const quantities = fc
   )
   .map((word) => `{"jsonrpc":"2.0","id":1,"result":"${word}"}`);
 
-const lies: fc.Arbitrary<Lie> = fc.oneof(
-  { weight: 6, arbitrary: fc.constant<Lie>({ kind: "honest" }) },
+const corruptions: fc.Arbitrary<Corruption> = fc.oneof(
+  { weight: 6, arbitrary: fc.constant<Corruption>({ kind: "honest" }) },
   {
     weight: 4,
     arbitrary: fc.record({
       kind: fc.constant("changed"),
-      changes: fc.array(changes, { minLength: 1, maxLength: 2 }),
+      changes: fc.array(jsonMutations, { minLength: 1, maxLength: 2 }),
     }),
   },
   {
     weight: 3,
     arbitrary: fc.record({
       kind: fc.constant("words"),
-      harms: fc.array(harms, { minLength: 1, maxLength: 2 }),
+      harms: fc.array(byteMutations, { minLength: 1, maxLength: 2 }),
     }),
   },
   {
     weight: 2,
     arbitrary: fc.record({
       kind: fc.constant("harmed"),
-      harms: fc.array(harms, { minLength: 1, maxLength: 2 }),
+      harms: fc.array(byteMutations, { minLength: 1, maxLength: 2 }),
     }),
   },
   { weight: 3, arbitrary: quantities.map((text) => ({ kind: "text", text }) as const) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant("error"), error: oddErrors }) },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constant("error"), error: unusualErrors }) },
   {
     weight: 1,
     arbitrary: fc.record({
@@ -166,59 +173,62 @@ const lies: fc.Arbitrary<Lie> = fc.oneof(
       ),
     }),
   },
-  { weight: 1, arbitrary: fc.constant<Lie>({ kind: "silent" }) },
+  { weight: 1, arbitrary: fc.constant<Corruption>({ kind: "silent" }) },
 );
 
-function answerOf(lie: Lie, truth: string): string | null {
-  switch (lie.kind) {
+function corruptResponse(corruption: Corruption, honestResponse: string): string | null {
+  switch (corruption.kind) {
     case "honest":
-      return truth;
+      return honestResponse;
     case "silent":
       return null;
     case "text":
-      return lie.text;
+      return corruption.text;
     case "harmed":
-      return Buffer.from(lie.harms.reduce(harm, new Uint8Array(Buffer.from(truth)))).toString(
-        "latin1",
-      );
+      return Buffer.from(
+        corruption.harms.reduce(mutateBytes, new Uint8Array(Buffer.from(honestResponse))),
+      ).toString("latin1");
     case "changed":
-      return JSON.stringify(lie.changes.reduce(change, JSON.parse(truth)));
+      return JSON.stringify(corruption.changes.reduce(mutateJson, JSON.parse(honestResponse)));
     case "error":
-      return JSON.stringify({ jsonrpc: "2.0", id: 1, error: lie.error });
+      return JSON.stringify({ jsonrpc: "2.0", id: 1, error: corruption.error });
     case "words":
-      return JSON.stringify(inWords(JSON.parse(truth), lie.harms));
+      return JSON.stringify(corruptAbiResult(JSON.parse(honestResponse), corruption.harms));
     default:
-      return lie satisfies never;
+      return corruption satisfies never;
   }
 }
 
 /** Damages the result of a call in the contract's own encoding. */
-function inWords(answer: { readonly result?: unknown }, each: readonly Harm[]): unknown {
-  const { result } = answer;
-  if (typeof result !== "string" || !/^0x([0-9a-f]{2})*$/.test(result)) return answer;
-  const bytes = each.reduce(harm, new Uint8Array(Buffer.from(result.slice(2), "hex")));
-  return { ...answer, result: `0x${Buffer.from(bytes).toString("hex")}` };
+function corruptAbiResult(
+  response: { readonly result?: unknown },
+  each: readonly ByteMutation[],
+): unknown {
+  const { result } = response;
+  if (typeof result !== "string" || !/^0x([0-9a-f]{2})*$/.test(result)) return response;
+  const bytes = each.reduce(mutateBytes, new Uint8Array(Buffer.from(result.slice(2), "hex")));
+  return { ...response, result: `0x${Buffer.from(bytes).toString("hex")}` };
 }
 
-/** One lie per answer, in rotation; or always the first one, but only for one request. */
-type Plan = { readonly told: readonly Lie[]; readonly about: number | null };
+/** One corruption per response, in rotation; or always the first one, but only for one request. */
+type Plan = { readonly told: readonly Corruption[]; readonly about: number | null };
 
 const plans: fc.Arbitrary<Plan> = fc.record({
-  told: fc.array(lies, { minLength: 1, maxLength: 8 }),
+  told: fc.array(corruptions, { minLength: 1, maxLength: 8 }),
   about: fc.option(fc.nat()),
 });
 
-function lying(name: string, { told, about }: Plan): Tamper {
-  const asked = questions.get(name) ?? [];
+function createTamper(name: string, { told, about }: Plan): Tamper {
+  const asked = requestsByCall.get(name) ?? [];
   const only = about === null ? null : (asked[about % asked.length] ?? null);
   let turn = 0;
   return async (call) => {
-    const question = nameOf(call);
-    const truth = honest.get(question) ?? "null";
-    if (only !== null && question !== only) return truth;
-    const lie = told[turn % told.length] ?? { kind: "honest" };
+    const requestKey = toRequestKey(call);
+    const honestResponse = honest.get(requestKey) ?? "null";
+    if (only !== null && requestKey !== only) return honestResponse;
+    const corruption = told[turn % told.length] ?? { kind: "honest" };
     turn += only === null ? 1 : 0;
-    return answerOf(lie, truth);
+    return corruptResponse(corruption, honestResponse);
   };
 }
 
@@ -231,10 +241,10 @@ function expectChainError(error: unknown): void {
 test("a call returns a plausible result or a ChainError in time, for any response of the endpoint", async () => {
   await fc.assert(
     fc.asyncProperty(plans, fc.constantFrom(...names), async (plan, name) => {
-      proxy.tamper(lying(name, plan));
-      const asked: Promise<unknown> = asks[name](chain);
-      const answer = await withinPatience(asked.catch(expectChainError));
-      if (name === "read") expectPlausible(answer as Awaited<ReturnType<ClusterChain["read"]>>);
+      proxy.tamper(createTamper(name, plan));
+      const asked: Promise<unknown> = chainCalls[name](chain);
+      const response = await withTimeout(asked.catch(expectChainError));
+      if (name === "read") expectPlausible(response as Awaited<ReturnType<ClusterChain["read"]>>);
     }),
     runs(200),
   );
@@ -243,7 +253,7 @@ test("a call returns a plausible result or a ChainError in time, for any respons
 test("start-up waits for valid responses from the chain, or reports the wrong contract", async () => {
   await fc.assert(
     fc.asyncProperty(plans, async (plan) => {
-      proxy.tamper(lying("open", plan));
+      proxy.tamper(createTamper("open", plan));
       const giveUp = new AbortController();
       const gaveUp = new Error("given up");
       const opening = world.chain(0, {
@@ -255,7 +265,7 @@ test("start-up waits for valid responses from the chain, or reports the wrong co
           giveUp.abort(gaveUp);
         },
       });
-      await withinPatience(
+      await withTimeout(
         opening.catch((error: unknown) => {
           if (error !== gaveUp) expectChainError(error);
         }),
@@ -277,7 +287,7 @@ function expectPlausible(view: Awaited<ReturnType<ClusterChain["read"]>> | undef
   }
 }
 
-async function withinPatience<T>(promise: Promise<T>): Promise<T> {
+async function withTimeout<T>(promise: Promise<T>): Promise<T> {
   const late = Promise.withResolvers<never>();
   const timer = setTimeout(() => late.reject(new Error(`no end in ${patienceMs} ms`)), patienceMs);
   return await Promise.race([promise, late.promise]).finally(() => clearTimeout(timer));

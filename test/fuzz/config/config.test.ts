@@ -5,7 +5,7 @@ import { type Config, type ReadConfigResult, readConfig } from "../../../node/sr
 import { runs } from "../support/runs.ts";
 
 const secret = "hunter2";
-const least = {
+const minimalEnvironment = {
   RPC_URLS: `http://user:${secret}@127.0.0.1:8545/${secret}`,
   CONTRACT_ADDRESS: "0x5FbDB2315678afecb367f032d93F642f64180aa3",
   ENDPOINT: "http://127.0.0.1:8081",
@@ -35,7 +35,7 @@ const ranges = {
   QUOTE_AGE_MS_MAX: ["quoteAgeMsMax", 10_000, 86_400_000],
 } as const satisfies Record<string, readonly [keyof Config, number, number]>;
 
-const oddTexts = fc.oneof(
+const unusualTexts = fc.oneof(
   fc.constantFrom(
     ...["", " ", "0", "-1", "+5", "1.5", "1e3", "0x10", "١", "9".repeat(30), "NaN", "null", "true"],
     ...["http://", "http:x", "//a", "ftp://a/", "http://a:99999", "http://a b", "https://[::1"],
@@ -98,10 +98,10 @@ const texts: Readonly<Record<string, fc.Arbitrary<string>>> = {
 const numeric = Object.entries(ranges);
 const variables = fc.oneof(
   ...numeric.map(([name, range]) =>
-    fc.tuple(fc.constant(name), fc.oneof(inRange(range), nearRange(range), oddTexts)),
+    fc.tuple(fc.constant(name), fc.oneof(inRange(range), nearRange(range), unusualTexts)),
   ),
   ...Object.entries(texts).map(([name, value]) =>
-    fc.tuple(fc.constant(name), isSecret(name) ? value : fc.oneof(value, oddTexts)),
+    fc.tuple(fc.constant(name), isSecret(name) ? value : fc.oneof(value, unusualTexts)),
   ),
   // Mistyped, foreign and hostile names.
   fc.tuple(
@@ -111,12 +111,12 @@ const variables = fc.oneof(
       fc.string({ maxLength: 20 }),
       fc.string({ minLength: 5_000, maxLength: 20_000 }),
     ),
-    oddTexts,
+    unusualTexts,
   ),
 );
 const environments = fc
-  .tuple(fc.constantFrom({}, least), fc.array(variables, { maxLength: 8 }))
-  .map(([base, given]) => Object.fromEntries([...Object.entries(base), ...given]));
+  .tuple(fc.constantFrom({}, minimalEnvironment), fc.array(variables, { maxLength: 8 }))
+  .map(([base, overrides]) => Object.fromEntries([...Object.entries(base), ...overrides]));
 
 function isSecret(name: string): boolean {
   return [
@@ -130,7 +130,7 @@ test("any environment is parsed, or rejected with the names of its invalid varia
     fc.property(environments, (environment) => {
       const read = readConfig(environment);
       if (read.ok) expectInRange(read.config);
-      else expectNamed(read, environment);
+      else expectProblemsNameVariables(read, environment);
     }),
     runs(1_000),
   );
@@ -142,7 +142,7 @@ test("only the variable that is out of range is reported", () => {
   );
   fc.assert(
     fc.property(wrong, ([name, value]) => {
-      const read = readConfig({ ...least, [name]: value });
+      const read = readConfig({ ...minimalEnvironment, [name]: value });
       expect(read).toMatchObject({ ok: false, problems: [expect.stringContaining(`${name}: `)] });
     }),
     runs(500),
@@ -164,14 +164,14 @@ function expectInRange(config: Config): void {
   if (config.tokenId !== null) expect(config.tokenId < 2n ** 256n).toBe(true);
 }
 
-function expectNamed(
+function expectProblemsNameVariables(
   { problems }: Extract<ReadConfigResult, { ok: false }>,
   environment: Readonly<Record<string, string>>,
 ): void {
   expect(problems.length).toBeGreaterThan(0);
   const names = [
     ...Object.keys(environment),
-    ...Object.keys(least),
+    ...Object.keys(minimalEnvironment),
     "SUSPECT_AFTER_MS",
     "RPC_KEYS",
     "GATEWAY_DOMAIN",

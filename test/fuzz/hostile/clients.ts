@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 
-export type Held = {
+export type HeldConnections = {
   /** Number of connections that are still open, as far as this side can tell. */
   open(): number;
   /** Everything that any of them received. */
@@ -21,21 +21,25 @@ export type Behaviour = {
   readonly halfCloses?: boolean;
 };
 
-const atOnce = 400;
+const batchSize = 400;
 /** Maximum number of received characters to keep: enough to check. */
-const heardCharactersMax = 65_536;
+const receivedCharactersMax = 65_536;
 const dribbleMs = 200;
 
 /** Opens `count` connections, and resolves once each is open or refused. They end with the test. */
-export async function hold(port: number, count: number, behaviour: Behaviour = {}): Promise<Held> {
+export async function holdConnections(
+  port: number,
+  count: number,
+  behaviour: Behaviour = {},
+): Promise<HeldConnections> {
   const sockets = new Set<Socket>();
-  let heard = "";
-  const note = (chunk: Buffer): void => {
-    if (heard.length < heardCharactersMax) heard += chunk.toString("latin1");
+  let received = "";
+  const record = (chunk: Buffer): void => {
+    if (received.length < receivedCharactersMax) received += chunk.toString("latin1");
   };
-  for (let opened = 0; opened < count; opened += atOnce) {
-    const batch = Array.from({ length: Math.min(atOnce, count - opened) }, () =>
-      open(port, behaviour, sockets, note),
+  for (let opened = 0; opened < count; opened += batchSize) {
+    const batch = Array.from({ length: Math.min(batchSize, count - opened) }, () =>
+      open(port, behaviour, sockets, record),
     );
     await Promise.all(batch);
   }
@@ -51,19 +55,19 @@ export async function hold(port: number, count: number, behaviour: Behaviour = {
     for (const socket of sockets) socket.destroy();
   };
   onTestFinished(end);
-  return { open: () => sockets.size, heard: () => heard, end };
+  return { open: () => sockets.size, heard: () => received, end };
 }
 
 function open(
   port: number,
   { says, reads = true, halfCloses = false }: Behaviour,
   sockets: Set<Socket>,
-  note: (chunk: Buffer) => void,
+  record: (chunk: Buffer) => void,
 ): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: halfCloses });
     sockets.add(socket);
-    if (reads) socket.on("data", note);
+    if (reads) socket.on("data", record);
     else socket.pause();
     socket.on("error", () => {});
     socket.on("end", () => {
@@ -76,7 +80,7 @@ function open(
     socket.on("connect", () => {
       if (says !== undefined) socket.write(says);
       if (halfCloses) socket.end();
-      // A refused connection is closed at once; a first answer shows that it was accepted.
+      // A refused connection is closed at once; a first response shows that it was accepted.
       if (says === undefined || !reads || halfCloses) resolve();
       else socket.once("data", () => resolve());
     });
@@ -84,7 +88,7 @@ function open(
 }
 
 /** The limit of open files for this process, which the node inherits. */
-export function filesMax(): number {
+export function readOpenFilesLimit(): number {
   try {
     const line = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"));
     return Number(line?.[1] ?? 1_024);

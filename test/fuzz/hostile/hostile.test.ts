@@ -15,15 +15,15 @@ import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
 import { findBasePort, getNodePorts } from "../../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, startLoad } from "../../support/clients.ts";
-import { type Behaviour, filesMax, hold } from "./clients.ts";
-import { type Watched, watchNode } from "./node.ts";
+import { type Behaviour, holdConnections, readOpenFilesLimit } from "./clients.ts";
+import { type WatchedNode, watchNode } from "./node.ts";
 
 const mebibyte = 1_048_576;
 
 let cluster: Cluster;
 let dataDir: string;
 let url: string;
-let node: Watched;
+let node: WatchedNode;
 let ports: { readonly http: number; readonly peer: number };
 
 beforeAll(async () => {
@@ -72,7 +72,7 @@ async function whileServing(
 const inMebibytes = (bytes: number): string => `${(bytes / mebibyte).toFixed(0)} MiB`;
 
 /** The cheapest request, after which the node counts the connection as a client's. */
-const greeting = "OPTIONS / HTTP/1.1\r\nhost: node\r\n\r\n";
+const cheapRequest = "OPTIONS / HTTP/1.1\r\nhost: node\r\n\r\n";
 
 /** Memory of one idle connection, without the kernel's part. Measured: 12 KiB. */
 const idleBytesMax = 32 * 1_024;
@@ -80,28 +80,28 @@ const idleBytesMax = 32 * 1_024;
 /** Includes the connections that are accepted beyond the 10,000. */
 const heldMax = httpLimits.connectionsMax;
 /**
- * Answers that nobody reads, each held as text and as bytes to be sent; the same again for memory that the garbage
+ * Responses that nobody reads, each held as text and as bytes to be sent; the same again for memory that the garbage
  * collector has not freed yet; and the share of about 3,000 connections.
  */
 const hostileBytesMax = 4 * httpLimits.unsentBytesMax + 3_000 * idleBytesMax;
 
 test("the node holds 10,000 idle connections, and evicts some above its limit", async () => {
-  const room = filesMax() - 1_000;
+  const room = readOpenFilesLimit() - 1_000;
   const wanted = Math.min(10_000, room);
   if (wanted < 10_000)
     process.stdout.write(`only ${wanted} idle connections: the limit of open files\n`);
   await whileServing(`${wanted} idle connections`, heldMax * idleBytesMax, async () => {
-    const idle = [await hold(ports.http, wanted, { says: greeting })];
+    const idle = [await holdConnections(ports.http, wanted, { says: cheapRequest })];
     const open = () => idle.reduce((total, clients) => total + clients.open(), 0);
     // On a slow machine, the first connections are closed as idle before the last are open.
     while (open() < wanted) {
-      idle.push(await hold(ports.http, wanted - open(), { says: greeting }));
+      idle.push(await holdConnections(ports.http, wanted - open(), { says: cheapRequest }));
     }
     expect((await increment(url)).value).toBeGreaterThan(0);
 
     const over = httpLimits.connectionsMax - wanted + 200;
     if (wanted + over <= room) {
-      const others = await hold(ports.http, over, { says: greeting });
+      const others = await holdConnections(ports.http, over, { says: cheapRequest });
       await expect.poll(() => dropped("idle"), soon).toBeGreaterThan(0);
       // Idle connections are closed before anybody is refused.
       await expect.poll(open, soon).toBeLessThan(wanted);
@@ -114,7 +114,7 @@ test("the node holds 10,000 idle connections, and evicts some above its limit", 
 
 test("clients that come and go leave nothing behind", async () => {
   const wave = async () => {
-    const clients = await hold(ports.http, 1_500, { says: greeting });
+    const clients = await holdConnections(ports.http, 1_500, { says: cheapRequest });
     clients.end();
     await expect.poll(() => node.files(), soon).toBeLessThan(200);
     return await memory();
@@ -140,12 +140,12 @@ const slow: readonly Behaviour[] = [
   { says: `${post}content-length: 1000\r\n\r\n{"by":`, dribbles: " ", reads: false },
   { says: `${post}transfer-encoding: chunked\r\n\r\n5\r\n{`, reads: false },
 ];
-const deaf: readonly (readonly [count: number, Behaviour])[] = [
+const nonReading: readonly (readonly [count: number, Behaviour])[] = [
   [50, { says: log.repeat(500), reads: false }],
   [50, { says: log.repeat(httpLimits.aheadMax), reads: false }],
   [200, { says: log, reads: false }],
 ];
-const strangers: readonly Behaviour[] = [
+const unknownPeers: readonly Behaviour[] = [
   {},
   { dribbles: handshake },
   { halfCloses: true },
@@ -153,15 +153,19 @@ const strangers: readonly Behaviour[] = [
 ];
 
 test("the node survives slow, half-open and non-reading clients at the same time", async () => {
-  await grow(records);
+  await growLog(records);
   await whileServing("hostile clients", hostileBytesMax, async () => {
     const { value } = await getJson<Counter>(`${url}/counter`);
     const rejectedBefore = await node.metric("peer_rejected_total");
-    const atHttp = await Promise.all(slow.map((each) => hold(ports.http, 300, each)));
-    const heldDeaf = await Promise.all(deaf.map(([count, each]) => hold(ports.http, count, each)));
-    const atPeers = await Promise.all(strangers.map((each) => hold(ports.peer, 200, each)));
+    const atHttp = await Promise.all(slow.map((each) => holdConnections(ports.http, 300, each)));
+    const heldNonReading = await Promise.all(
+      nonReading.map(([count, each]) => holdConnections(ports.http, count, each)),
+    );
+    const atPeers = await Promise.all(
+      unknownPeers.map((each) => holdConnections(ports.peer, 200, each)),
+    );
     const identity = await createBootIdentity();
-    const mute = Array.from({ length: 50 }, () =>
+    const silentSockets = Array.from({ length: 50 }, () =>
       connectTls({ ...tlsOptions(identity), port: ports.peer, host: "127.0.0.1" }).on(
         "error",
         () => {},
@@ -177,15 +181,15 @@ test("the node survives slow, half-open and non-reading clients at the same time
     for (const clients of reading) await expect.poll(() => clients.open(), later).toBe(0);
     expect(atHttp[1]?.heard()).toMatch(/^HTTP\/1.1 408 /);
 
-    for (const clients of [...atHttp, ...heldDeaf, ...atPeers]) clients.end();
-    for (const socket of mute) socket.destroy();
+    for (const clients of [...atHttp, ...heldNonReading, ...atPeers]) clients.end();
+    for (const socket of silentSockets) socket.destroy();
     expect((await getJson<Counter>(`${url}/counter`)).value).toBe(value);
     expect((await increment(url)).value).toBe(value + 1);
   });
 }, 180_000);
 
 /** Adds entries, so that reading the log takes some effort. */
-async function grow(entries: number): Promise<void> {
+async function growLog(entries: number): Promise<void> {
   const load = startLoad([url], 50);
   await expect.poll(() => load.acknowledged(), later).toBeGreaterThanOrEqual(entries);
   await load.stop();

@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { Agent, get } from "node:http";
 
-export type Watched = {
+export type WatchedNode = {
   /** A counter or gauge from `GET /metrics`, summed over all its labels; 0 if there is none. */
   metric(name: string, labels?: string): Promise<number>;
   /** Number of open files; `null` if the system does not show it. */
@@ -13,11 +13,11 @@ export type Watched = {
 };
 
 export type Probe = {
-  /** Rejects if an answer is missing. */
-  stop(): Promise<Seen>;
+  /** Rejects if a response is missing. */
+  stop(): Promise<ProbeResult>;
 };
 
-export type Seen = {
+export type ProbeResult = {
   readonly answers: number;
   readonly tookMsMax: number;
   /** The highest resident memory of the process. */
@@ -27,7 +27,7 @@ export type Seen = {
 const probeEveryMs = 200;
 const probeMsMax = 10_000;
 
-export function watchNode(url: string, pid: number): Watched {
+export function watchNode(url: string, pid: number): WatchedNode {
   // A separate connection that stays open, so that the connections of others do not interfere.
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
 
@@ -42,7 +42,7 @@ export function watchNode(url: string, pid: number): Watched {
 
   function probe(): Probe {
     let stopping = false;
-    let seen: Seen = { answers: 0, tookMsMax: 0, bytesMax: 0 };
+    let seen: ProbeResult = { answers: 0, tookMsMax: 0, bytesMax: 0 };
     async function run(): Promise<void> {
       while (!stopping) {
         const sinceMs = performance.now();
@@ -69,19 +69,19 @@ export function watchNode(url: string, pid: number): Watched {
     };
   }
 
-  return { metric, files: () => filesOf(pid), probe, end: () => agent.destroy() };
+  return { metric, files: () => countOpenFiles(pid), probe, end: () => agent.destroy() };
 }
 
 function read(url: string, agent: Agent): Promise<string> {
   return new Promise((resolve, reject) => {
-    const request = get(url, { agent, signal: AbortSignal.timeout(probeMsMax) }, (answer) => {
+    const request = get(url, { agent, signal: AbortSignal.timeout(probeMsMax) }, (response) => {
       const chunks: Buffer[] = [];
-      answer.on("data", (chunk: Buffer) => chunks.push(chunk));
-      answer.on("error", reject);
-      answer.on("end", () => {
+      response.on("data", (chunk: Buffer) => chunks.push(chunk));
+      response.on("error", reject);
+      response.on("end", () => {
         const text = Buffer.concat(chunks).toString();
-        if (answer.statusCode === 200) resolve(text);
-        else reject(new Error(`${url}: ${answer.statusCode} ${text}`));
+        if (response.statusCode === 200) resolve(text);
+        else reject(new Error(`${url}: ${response.statusCode} ${text}`));
       });
     });
     // A full node closes idle connections. This may be one of them, just as it is used again.
@@ -93,7 +93,7 @@ function read(url: string, agent: Agent): Promise<string> {
   });
 }
 
-function filesOf(pid: number): number | null {
+function countOpenFiles(pid: number): number | null {
   try {
     return readdirSync(`/proc/${pid}/fd`).length;
   } catch {

@@ -1,8 +1,8 @@
-/** Parses a server's raw answers strictly, and checks whether they are documented. */
+/** Parses a server's raw responses strictly, and checks whether they are documented. */
 import { expect } from "vitest";
 import { problems, problemType } from "../../../node/src/http/message/problem.ts";
 
-export type Answer = {
+export type RawResponse = {
   readonly status: number;
   /** Names in lower case. */
   readonly headers: ReadonlyMap<string, string>;
@@ -11,18 +11,18 @@ export type Answer = {
 
 const statusLine = /^HTTP\/1\.1 ([1-5][0-9]{2}) [\x20-\x7e]*$/;
 const headerLine = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+): ?([\x20-\x7e]*)$/;
-const answerBegins = Buffer.from("HTTP/1.1 ");
+const responsePrefix = Buffer.from("HTTP/1.1 ");
 
 /**
- * All answers of one connection, from its first byte to its last.
+ * Parses all responses of one connection, from its first byte to its last.
  *
- * This does not know which requests were HEAD. So if the announced body is missing, and the next answer or the end
- * follows at once, it was an answer to HEAD. None of our bodies begins like an answer.
+ * This does not know which requests were HEAD. So if the announced body is missing, and the next response or the end
+ * follows at once, it was a response to HEAD. None of our bodies starts like a response.
  *
- * @throws Error naming the position where no answer begins
+ * @throws Error naming the position where no response starts
  */
-export function readAnswers(bytes: Buffer): readonly Answer[] {
-  const answers: Answer[] = [];
+export function parseResponses(bytes: Buffer): readonly RawResponse[] {
+  const responses: RawResponse[] = [];
   let at = 0;
   while (at < bytes.length) {
     const headEnd = bytes.indexOf("\r\n\r\n", at);
@@ -35,13 +35,13 @@ export function readAnswers(bytes: Buffer): readonly Answer[] {
     if (status === 100) continue;
     const rest = bytes.subarray(at);
     const length = Number(headers.get("content-length") ?? 0);
-    const isBare = rest.length === 0 || rest.subarray(0, 9).equals(answerBegins);
+    const isBare = rest.length === 0 || rest.subarray(0, 9).equals(responsePrefix);
     if (!isBare && rest.length < length) throw new Error(`a body cut short at ${at}`);
     const body = isBare ? "" : rest.toString("utf8", 0, length);
     if (!isBare) at += length;
-    answers.push({ status, headers, body });
+    responses.push({ status, headers, body });
   }
-  return answers;
+  return responses;
 }
 
 function readHeaders(lines: readonly string[]): ReadonlyMap<string, string> {
@@ -63,7 +63,7 @@ const excerpt = (bytes: Buffer, at: number): string =>
 const unavailable = [503, 504];
 
 /** A refusal must be a problem document with a declared code. Anything else must be a success. */
-export function expectDocumented({ status, headers, body }: Answer): void {
+export function expectDocumented({ status, headers, body }: RawResponse): void {
   if (status === 200 || status === 204) return;
   const refused = `${status} ${JSON.stringify(body)}`;
   expect((status >= 400 && status < 500) || unavailable.includes(status), refused).toBe(true);
@@ -73,8 +73,8 @@ export function expectDocumented({ status, headers, body }: Answer): void {
   const document = JSON.parse(body) as Readonly<Record<string, unknown>>;
   const { code } = document;
   // A service's own code is also its title, unlike the node's codes.
-  const ofService = { title: code, outcome: "definite" };
-  const known = Object.entries(problems).find(([name]) => name === code)?.[1] ?? ofService;
+  const serviceProblem = { title: code, outcome: "definite" };
+  const known = Object.entries(problems).find(([name]) => name === code)?.[1] ?? serviceProblem;
   expect(document, refused).toMatchObject({
     ...known,
     type: `urn:dstack-cluster:problem:${String(code)}`,

@@ -13,10 +13,10 @@ import { create } from "../../../node/src/stateMachine/etcd/message.ts";
 import { watchRequest } from "../../../node/src/stateMachine/etcd/schema.ts";
 import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { loneStore } from "../../support/loneStore.ts";
-import { harm, harms } from "../support/harm.ts";
+import { byteMutations, mutateBytes } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
-import { framed, messageOf } from "./messages.ts";
-import { inTime, startTarget } from "./target.ts";
+import { arbitraryMessage, frameMessage } from "./messages.ts";
+import { retryOnTimeout, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 let session: ClientHttp2Session;
@@ -31,26 +31,29 @@ afterAll(async () => {
 });
 
 const rows = Object.entries({ ...calls, ...streams });
-type Spoken = { readonly path: string; readonly bytes: Uint8Array; readonly isEnded: boolean };
-const spoken: fc.Arbitrary<Spoken> = fc.constantFrom(...rows).chain(([path, { request }]) =>
+type GrpcInput = { readonly path: string; readonly bytes: Uint8Array; readonly isEnded: boolean };
+const grpcInputs: fc.Arbitrary<GrpcInput> = fc.constantFrom(...rows).chain(([path, { request }]) =>
   fc.record({
     path: fc.constant(path),
     bytes: fc
       .tuple(
-        fc.array(messageOf(request), { minLength: 1, maxLength: 3 }),
-        fc.array(harms, { maxLength: 2 }),
+        fc.array(arbitraryMessage(request), { minLength: 1, maxLength: 3 }),
+        fc.array(byteMutations, { maxLength: 2 }),
       )
       .map(([messages, each]) =>
-        each.reduce(harm, Buffer.concat(messages.map((one) => framed(encode(request, one))))),
+        each.reduce(
+          mutateBytes,
+          Buffer.concat(messages.map((one) => frameMessage(encode(request, one)))),
+        ),
       ),
     isEnded: fc.boolean(),
   }),
 );
 
-const hearingMs = 150;
+const cancelAfterMs = 150;
 
 /** @returns the call's status; null if it did not end by itself */
-function say({ path, bytes, isEnded }: Spoken): Promise<string | null> {
+function sendCall({ path, bytes, isEnded }: GrpcInput): Promise<string | null> {
   return new Promise((resolve) => {
     const stream = session.request({
       ":method": "POST",
@@ -58,36 +61,36 @@ function say({ path, bytes, isEnded }: Spoken): Promise<string | null> {
       "content-type": "application/grpc",
     });
     let status: string | null = null;
-    const note = (headers: IncomingHttpHeaders) => {
+    const recordStatus = (headers: IncomingHttpHeaders) => {
       const { "grpc-status": code, "grpc-message": message = "" } = headers;
       if (code !== undefined) status = `${code} ${message}`;
     };
-    // If there is no answer, the status is in the first headers.
-    stream.on("response", note);
-    stream.on("trailers", note);
+    // If there is no response message, the status is in the first headers.
+    stream.on("response", recordStatus);
+    stream.on("trailers", recordStatus);
     stream.on("error", () => undefined);
     stream.once("close", () => resolve(status));
     stream.resume();
     stream.write(bytes);
     if (isEnded) stream.end();
     // Calls that continue, such as a watch, are cancelled.
-    setTimeout(() => stream.close(), hearingMs);
+    setTimeout(() => stream.close(), cancelAfterMs);
   });
 }
 
-async function expectService(): Promise<void> {
+async function expectStillServing(): Promise<void> {
   expect(target.logged()).toEqual([]);
   const url = `http://127.0.0.1:${target.port}/v3/kv/range`;
-  const ask = () => fetch(url, { method: "POST", body: JSON.stringify({ key: "YQ==" }) });
-  expect((await inTime(ask)).status).toBe(200);
+  const sendRange = () => fetch(url, { method: "POST", body: JSON.stringify({ key: "YQ==" }) });
+  expect((await retryOnTimeout(sendRange)).status).toBe(200);
 }
 
 test("any gRPC input gets a known kind of response, and the node keeps serving", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(spoken, { minLength: 1, maxLength: 40 }), async (all) => {
-      const ends = await Promise.all(all.map(say));
+    fc.asyncProperty(fc.array(grpcInputs, { minLength: 1, maxLength: 40 }), async (all) => {
+      const ends = await Promise.all(all.map(sendCall));
       expect(ends.filter((end) => end?.includes("internal error"))).toEqual([]);
-      await expectService();
+      await expectStillServing();
     }),
     runs(60),
   );
@@ -113,13 +116,13 @@ test("any JSON request gets a JSON response", async () => {
   await fc.assert(
     fc.asyncProperty(fc.constantFrom(...paths), bodies, async (path, body) => {
       const url = `http://127.0.0.1:${target.port}/v3/${path}`;
-      const response = await inTime(() => fetch(url, { method: "POST", body }));
-      const answer = (await response.json()) as { error?: string };
-      expect(answer.error ?? "").not.toContain("internal error");
+      const response = await retryOnTimeout(() => fetch(url, { method: "POST", body }));
+      const result = (await response.json()) as { error?: string };
+      expect(result.error ?? "").not.toContain("internal error");
     }),
     runs(500),
   );
-  await expectService();
+  await expectStillServing();
 });
 
 /** Opens a call to write to. */
@@ -135,8 +138,10 @@ function open(path: string): ClientHttp2Stream {
 test("the server stops reading from a client that creates watches and never reads", async () => {
   const stream = open("etcdserverpb.Watch/Watch");
   // The server answers each of them.
-  const question = framed(encode(watchRequest, create(watchRequest, { progress_request: {} })));
-  const many = Buffer.concat(Array<Buffer>(10_000).fill(question));
+  const progressRequest = frameMessage(
+    encode(watchRequest, create(watchRequest, { progress_request: {} })),
+  );
+  const many = Buffer.concat(Array<Buffer>(10_000).fill(progressRequest));
   let taken = 0;
   const writtenMax = 200;
   while (taken < writtenMax) {
@@ -152,5 +157,5 @@ test("the server stops reading from a client that creates watches and never read
   }
   expect(taken).toBeLessThan(writtenMax);
   stream.close();
-  await expectService();
+  await expectStillServing();
 });

@@ -5,9 +5,9 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { encodeFrameHead, flags, types } from "../../../node/src/http/http2/frames.ts";
 import { literal } from "../../../node/src/http/http2/hpack.ts";
 import { loneStore } from "../../support/loneStore.ts";
-import { harm, harms } from "../support/harm.ts";
+import { byteMutations, mutateBytes } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
-import { inTime, startTarget } from "./target.ts";
+import { retryOnTimeout, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 
@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => target.close());
 
-const beginning = Buffer.concat([
+const preface = Buffer.concat([
   Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
   encodeFrameHead(types.settings, 0, 0, 0),
 ]);
@@ -48,30 +48,30 @@ const frames = fc
   .map(({ type, bits, stream, payload }) =>
     Buffer.concat([encodeFrameHead(type, bits, stream, payload.length), payload]),
   );
-const spoken = fc
-  .tuple(fc.array(frames, { maxLength: 30 }), fc.array(harms, { maxLength: 2 }))
-  .map(([all, each]) => Buffer.concat([beginning, each.reduce(harm, Buffer.concat(all))]));
+const inputs = fc
+  .tuple(fc.array(frames, { maxLength: 30 }), fc.array(byteMutations, { maxLength: 2 }))
+  .map(([all, each]) => Buffer.concat([preface, each.reduce(mutateBytes, Buffer.concat(all))]));
 
-const hearingMs = 20;
+const closeAfterMs = 20;
 
 /** Sends the bytes, and waits briefly, or until the node closes the connection. */
-function say(bytes: Uint8Array): Promise<void> {
+function send(bytes: Uint8Array): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect({ port: target.port, host: "127.0.0.1" });
     socket.on("error", () => undefined);
     socket.on("close", () => resolve());
     socket.resume();
     socket.write(bytes);
-    setTimeout(() => socket.destroy(), hearingMs);
+    setTimeout(() => socket.destroy(), closeAfterMs);
   });
 }
 
 test("arbitrary frames neither stop the node nor appear in its log", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(spoken, { minLength: 1, maxLength: 20 }), async (all) => {
-      await Promise.all(all.map(say));
+    fc.asyncProperty(fc.array(inputs, { minLength: 1, maxLength: 20 }), async (all) => {
+      await Promise.all(all.map(send));
       expect(target.logged()).toEqual([]);
-      const response = await inTime(() =>
+      const response = await retryOnTimeout(() =>
         fetch(`http://127.0.0.1:${target.port}/v3/kv/range`, {
           method: "POST",
           body: JSON.stringify({ key: "YQ==" }),

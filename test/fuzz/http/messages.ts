@@ -6,16 +6,16 @@ const keys = fc.constantFrom("", "a", "b", "a/7", "\0", "\xff");
 
 const depthMax = 4;
 
-function fieldOf({ type, repeated, optional }: Field, depth: number): fc.Arbitrary<unknown> {
+function arbitraryField({ type, repeated, optional }: Field, depth: number): fc.Arbitrary<unknown> {
   const isMessage = typeof type === "function";
   if (isMessage && depth >= depthMax) return fc.constant(repeated ? [] : null);
-  if (repeated) return fc.array(oneOf(type, depth), { maxLength: 3 });
-  const value = oneOf(type, depth);
+  if (repeated) return fc.array(arbitraryValue(type, depth), { maxLength: 3 });
+  const value = arbitraryValue(type, depth);
   return isMessage || optional ? fc.option(value, { nil: null }) : value;
 }
 
-function oneOf(type: Field["type"], depth: number): fc.Arbitrary<unknown> {
-  if (typeof type === "function") return messageOf(type(), depth + 1);
+function arbitraryValue(type: Field["type"], depth: number): fc.Arbitrary<unknown> {
+  if (typeof type === "function") return arbitraryMessage(type(), depth + 1);
   switch (type) {
     case "bytes":
     case "string":
@@ -34,12 +34,14 @@ function oneOf(type: Field["type"], depth: number): fc.Arbitrary<unknown> {
 }
 
 /** Any message of this kind, mostly with few keys and small numbers. */
-export function messageOf({ fields }: Message<unknown>, depth = 0): fc.Arbitrary<unknown> {
-  return fc.record(Object.fromEntries(fields.map((field) => [field.name, fieldOf(field, depth)])));
+export function arbitraryMessage({ fields }: Message<unknown>, depth = 0): fc.Arbitrary<unknown> {
+  return fc.record(
+    Object.fromEntries(fields.map((field) => [field.name, arbitraryField(field, depth)])),
+  );
 }
 
 /** The message in gRPC's format: after a flag and its length. */
-export function framed(message: Uint8Array): Buffer {
+export function frameMessage(message: Uint8Array): Buffer {
   const head = Buffer.alloc(5);
   head.writeUInt32BE(message.length, 1);
   return Buffer.concat([head, message]);

@@ -2,10 +2,10 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runs } from "../support/runs.ts";
-import { expectDocumented, readAnswers } from "./answers.ts";
-import { converse } from "./client.ts";
-import { bytesOf, requests } from "./requests.ts";
-import { inTime, startTarget } from "./target.ts";
+import { expectDocumented, parseResponses } from "./answers.ts";
+import { sendRaw } from "./client.ts";
+import { encodeRequest, requests } from "./requests.ts";
+import { retryOnTimeout, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 
@@ -72,7 +72,7 @@ const fragments = fc.constantFrom(
   ],
 );
 
-const soup = fc
+const randomFragments = fc
   .array(
     fc.oneof(
       { weight: 6, arbitrary: fragments.map(latin1) },
@@ -82,13 +82,13 @@ const soup = fc
   )
   .map((pieces) => Buffer.concat(pieces));
 
-type Harm = {
+type Mutation = {
   readonly kind: "flip" | "cut" | "repeat" | "insert";
   readonly at: number;
   readonly value: number;
 };
-const harms = fc.array(
-  fc.record<Harm>({
+const mutations = fc.array(
+  fc.record<Mutation>({
     kind: fc.constantFrom("flip", "cut", "repeat", "insert"),
     at: fc.nat(),
     value: fc.nat(255),
@@ -96,14 +96,14 @@ const harms = fc.array(
   { minLength: 1, maxLength: 3 },
 );
 
-const harmed = fc
-  .tuple(requests, harms)
-  .map(([request, each]) => each.reduce(harm, bytesOf(request)));
+const mutatedRequests = fc
+  .tuple(requests, mutations)
+  .map(([request, each]) => each.reduce(mutate, encodeRequest(request)));
 
-function harm(bytes: Buffer, { kind, at, value }: Harm): Buffer {
+function mutate(bytes: Buffer, { kind, at, value }: Mutation): Buffer {
   // Most of the interesting bytes are at the beginning.
-  const place = at % Math.max(1, Math.min(bytes.length, 400));
-  const [before, after] = [bytes.subarray(0, place), bytes.subarray(place)];
+  const offset = at % Math.max(1, Math.min(bytes.length, 400));
+  const [before, after] = [bytes.subarray(0, offset), bytes.subarray(offset)];
   switch (kind) {
     case "flip":
       return Buffer.concat([before, Buffer.of(value), after.subarray(1)]);
@@ -120,7 +120,7 @@ function harm(bytes: Buffer, { kind, at, value }: Harm): Buffer {
 
 /** Splits the bytes into several writes, because parsers keep state between them. */
 const written = fc
-  .tuple(fc.oneof(soup, harmed), fc.array(fc.nat(300), { maxLength: 4 }))
+  .tuple(fc.oneof(randomFragments, mutatedRequests), fc.array(fc.nat(300), { maxLength: 4 }))
   .map(([bytes, sizes]) => {
     const pieces: Uint8Array[] = [];
     let at = 0;
@@ -134,14 +134,14 @@ const written = fc
 test("arbitrary bytes get an HTTP response or a closed connection, and the server keeps serving", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(written, { minLength: 1, maxLength: 8 }), async (all) => {
-      const heard = await Promise.all(all.map((pieces) => converse(target.port, pieces)));
-      for (const [at, bytes] of heard.entries()) {
+      const received = await Promise.all(all.map((pieces) => sendRaw(target.port, pieces)));
+      for (const [at, bytes] of received.entries()) {
         // Input that begins like HTTP/2 is answered in HTTP/2 frames.
         if (Buffer.concat(all[at] ?? []).toString("latin1", 0, 3) === "PRI") continue;
-        readAnswers(bytes).forEach(expectDocumented);
+        parseResponses(bytes).forEach(expectDocumented);
       }
       expect(target.logged()).toEqual([]);
-      const status = await inTime(() => fetch(`http://127.0.0.1:${target.port}/status`));
+      const status = await retryOnTimeout(() => fetch(`http://127.0.0.1:${target.port}/status`));
       expect(status.status).toBe(200);
     }),
     runs(30),
@@ -186,8 +186,8 @@ test.each([
   ["a chunk's bare line feed", `${head}transfer-encoding: chunked\r\n\r\n0\n\n${hidden}`],
 ])("a request framed by %s cannot smuggle a second one", async (_case, text) => {
   const before = target.applied().length;
-  const { answers } = await inTime(async () => {
-    const all = readAnswers(await converse(target.port, [latin1(text)]));
+  const { answers } = await retryOnTimeout(async () => {
+    const all = parseResponses(await sendRaw(target.port, [latin1(text)]));
     return all[0] && { status: all[0].status, answers: all };
   });
   expect(target.applied().length).toBe(before);

@@ -3,10 +3,10 @@ import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { byMax } from "../../../node/src/stateMachine/legacyCounter.ts";
 import { runs } from "../support/runs.ts";
-import { type Answer, expectDocumented, readAnswers } from "./answers.ts";
-import { converse } from "./client.ts";
-import { bytesOf, increments, type Request, requests, routes } from "./requests.ts";
-import { inTime, startTarget } from "./target.ts";
+import { expectDocumented, parseResponses, type RawResponse } from "./answers.ts";
+import { sendRaw } from "./client.ts";
+import { encodeRequest, increments, type Request, requests, routes } from "./requests.ts";
+import { retryOnTimeout, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 
@@ -17,12 +17,12 @@ afterAll(() => target.close());
 
 const last = Buffer.from("GET /status HTTP/1.1\r\nhost: node\r\nconnection: close\r\n\r\n");
 
-async function answersTo(asked: readonly Request[]): Promise<readonly Answer[]> {
-  return readAnswers(await converse(target.port, [...asked.map(bytesOf), last]));
+async function sendRequests(sent: readonly Request[]): Promise<readonly RawResponse[]> {
+  return parseResponses(await sendRaw(target.port, [...sent.map(encodeRequest), last]));
 }
 
 test("the generated requests cover every route", async () => {
-  const list = await inTime(() => fetch(`http://127.0.0.1:${target.port}/`));
+  const list = await retryOnTimeout(() => fetch(`http://127.0.0.1:${target.port}/`));
   const { endpoints } = (await list.json()) as { endpoints: { method: string; path: string }[] };
   const tried = routes.map(({ method, path }) => `${method} ${path}`);
   expect(endpoints.map(({ method, path }) => `${method} ${path}`)).toEqual(tried);
@@ -38,26 +38,27 @@ const conversations = fc.array(
 
 test("every request gets a documented response, and only increments change the counter", async () => {
   await fc.assert(
-    fc.asyncProperty(conversations, async (asked) => {
+    fc.asyncProperty(conversations, async (sent) => {
       const before = target.applied().length;
-      const heard = await Promise.all(asked.map(answersTo));
-      for (const answers of heard) for (const answer of answers) expectDocumented(answer);
+      const received = await Promise.all(sent.map(sendRequests));
+      for (const responses of received)
+        for (const response of responses) expectDocumented(response);
       expect(target.logged()).toEqual([]);
 
       const applied = target.applied().slice(before);
       expect(applied.filter((by) => !Number.isInteger(by) || by < 1 || by > byMax)).toEqual([]);
-      const possible = asked.flat().filter(({ method }) => method === "POST").length;
-      const acknowledged = heard.flat().filter(({ body }) => body.startsWith('{"value":'));
+      const possible = sent.flat().filter(({ method }) => method === "POST").length;
+      const acknowledged = received.flat().filter(({ body }) => body.startsWith('{"value":'));
       expect(applied.length).toBeLessThanOrEqual(possible);
-      expect(acknowledged.length).toBeLessThanOrEqual(applied.length + countersRead(asked));
-      const { status } = await inTime(async () => (await answersTo([]))[0]);
+      expect(acknowledged.length).toBeLessThanOrEqual(applied.length + countersRead(sent));
+      const { status } = await retryOnTimeout(async () => (await sendRequests([]))[0]);
       expect(status).toBe(200);
     }),
     runs(80),
   );
 });
 
-/** Reads of the counter also have a value in their answer. */
-function countersRead(asked: readonly (readonly Request[])[]): number {
-  return asked.flat().filter(({ target: to }) => /counter/i.test(to)).length;
+/** Reads of the counter also have a value in their response. */
+function countersRead(sent: readonly (readonly Request[])[]): number {
+  return sent.flat().filter(({ target: to }) => /counter/i.test(to)).length;
 }

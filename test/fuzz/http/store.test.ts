@@ -20,10 +20,10 @@ import {
 import { decode, encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
 import { loneStore } from "../../support/loneStore.ts";
-import { change, changes, harm, harms } from "../support/harm.ts";
+import { byteMutations, jsonMutations, mutateBytes, mutateJson } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
-import { framed, messageOf } from "./messages.ts";
-import { inTime, startTarget } from "./target.ts";
+import { arbitraryMessage, frameMessage } from "./messages.ts";
+import { retryOnTimeout, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 beforeAll(async () => {
@@ -32,67 +32,70 @@ beforeAll(async () => {
 });
 afterAll(() => target.close());
 
-const urlOf = (path: string) => `http://127.0.0.1:${target.port}/v3/${path}`;
+const toUrl = (path: string) => `http://127.0.0.1:${target.port}/v3/${path}`;
 
 async function put(key: string, value = ""): Promise<void> {
   const request = create(putRequest, { key: toBytes(key), value: toBytes(value) });
   const body = JSON.stringify(toJson(putRequest, request));
-  const response = await inTime(() => fetch(urlOf("kv/put"), { method: "POST", body }));
+  const response = await retryOnTimeout(() => fetch(toUrl("kv/put"), { method: "POST", body }));
   expect([response.status, await response.json()]).toEqual([200, expect.anything()]);
 }
 
 /** Statuses for errors of the client, and for calls that a single node cannot serve. */
 const refusals = [400, 401, 403, 404, 408, 409, 429, 501, 503];
 /** Calls that continue, or wait for others, are cancelled after this time. */
-const hearingMs = 100;
+const cancelAfterMs = 100;
 const stillOpen = { status: 0, text: "" };
 
-const asked = fc
+const nearlyValidRequests = fc
   .constantFrom(...Object.entries(paths))
   .chain(([path, name]) => {
     const { request } = calls[name] ?? streams[name] ?? expect.fail(`there is no ${name}`);
-    const body = messageOf(request).map((message) => toJson(request, message));
-    return fc.tuple(fc.constant(path), body, fc.array(changes, { maxLength: 2 }));
+    const body = arbitraryMessage(request).map((message) => toJson(request, message));
+    return fc.tuple(fc.constant(path), body, fc.array(jsonMutations, { maxLength: 2 }));
   })
-  .map(([path, body, harmed]) => ({ path, body: harmed.reduce<unknown>(change, body) }));
+  .map(([path, body, mutations]) => ({ path, body: mutations.reduce<unknown>(mutateJson, body) }));
 
 test("a nearly valid message succeeds or gets one of etcd's errors, at every path", async () => {
   await fc.assert(
-    fc.asyncProperty(asked, async ({ path, body }) => {
-      const answer = await inTime(() => {
-        const signal = AbortSignal.timeout(hearingMs);
+    fc.asyncProperty(nearlyValidRequests, async ({ path, body }) => {
+      const result = await retryOnTimeout(() => {
+        const signal = AbortSignal.timeout(cancelAfterMs);
         const options = { method: "POST", body: JSON.stringify(body) ?? "", signal };
-        return fetch(urlOf(path), options)
+        return fetch(toUrl(path), options)
           .then(async (response) => ({ status: response.status, text: await response.text() }))
           .catch((error: unknown) => (signal.aborted ? stillOpen : Promise.reject(error)));
       });
-      if (answer === stillOpen || answer.status === 200) return;
-      const refusal = JSON.parse(answer.text) as { readonly code?: number };
+      if (result === stillOpen || result.status === 200) return;
+      const refusal = JSON.parse(result.text) as { readonly code?: number };
       // Where etcd has no specific code, it also returns 500: for a lost lock, or an election without a winner.
-      const isNamed = answer.status === 500 && refusal.code === 2;
-      expect(isNamed || refusals.includes(answer.status), answer.text).toBe(true);
+      const isNamed = result.status === 500 && refusal.code === 2;
+      expect(isNamed || refusals.includes(result.status), result.text).toBe(true);
     }),
     runs(500),
   );
   expect(target.logged()).toEqual([]);
-  await disarm();
+  await clearAlarms();
   await put("after");
 });
 
 /** Some of the random messages raise an alarm, which stops all puts. */
-async function disarm(): Promise<void> {
-  const ask = (body: object) =>
-    fetch(urlOf("maintenance/alarm"), { method: "POST", body: JSON.stringify(body) });
-  const { alarms = [] } = (await (await ask({})).json()) as { readonly alarms?: readonly object[] };
-  for (const alarm of alarms) await (await ask({ ...alarm, action: "DEACTIVATE" })).text();
+async function clearAlarms(): Promise<void> {
+  const sendAlarmRequest = (body: object) =>
+    fetch(toUrl("maintenance/alarm"), { method: "POST", body: JSON.stringify(body) });
+  const { alarms = [] } = (await (await sendAlarmRequest({})).json()) as {
+    readonly alarms?: readonly object[];
+  };
+  for (const alarm of alarms)
+    await (await sendAlarmRequest({ ...alarm, action: "DEACTIVATE" })).text();
 }
 
 /** The recorded bytes of a client that puts a key and watches it. */
-async function recorded(): Promise<Uint8Array> {
-  const said: Buffer[] = [];
+async function recordSession(): Promise<Uint8Array> {
+  const chunks: Buffer[] = [];
   const relay = createServer((client) => {
     const server = connectSocket(target.port, "127.0.0.1");
-    client.on("data", (piece: Buffer) => said.push(piece));
+    client.on("data", (piece: Buffer) => chunks.push(piece));
     client.on("error", () => server.destroy());
     server.on("error", () => client.destroy());
     client.pipe(server).pipe(client);
@@ -102,15 +105,15 @@ async function recorded(): Promise<Uint8Array> {
   const port = typeof address === "object" ? address?.port : undefined;
   const session = connect(`http://127.0.0.1:${port}`);
   const stream = open(session, "etcdserverpb.KV/Put");
-  stream.end(framed(encode(putRequest, create(putRequest, { key: toBytes("a") }))));
+  stream.end(frameMessage(encode(putRequest, create(putRequest, { key: toBytes("a") }))));
   await text(stream);
   session.destroy();
   relay.close();
-  return new Uint8Array(Buffer.concat(said));
+  return new Uint8Array(Buffer.concat(chunks));
 }
 
 /** Sends only these bytes. Resolves once the server has closed the connection. */
-function speak(bytes: Uint8Array): Promise<void> {
+function sendRaw(bytes: Uint8Array): Promise<void> {
   return new Promise((resolve) => {
     const socket = connectSocket(target.port, "127.0.0.1");
     socket.on("error", () => undefined);
@@ -121,16 +124,16 @@ function speak(bytes: Uint8Array): Promise<void> {
 }
 
 test("malformed HTTP/2 frames close only their own connection", async () => {
-  const conversation = await recorded();
+  const conversation = await recordSession();
   expect(Buffer.from(conversation).toString("latin1")).toContain("PRI * HTTP/2.0");
-  const beside = connect(`http://127.0.0.1:${target.port}`);
-  onTestFinished(() => beside.destroy());
-  const watcher = watch(beside);
+  const otherSession = connect(`http://127.0.0.1:${target.port}`);
+  onTestFinished(() => otherSession.destroy());
+  const watcher = watch(otherSession);
   await watcher.created;
-  const broken = fc.array(harms, { minLength: 1, maxLength: 4 });
+  const broken = fc.array(byteMutations, { minLength: 1, maxLength: 4 });
   await fc.assert(
     fc.asyncProperty(fc.array(broken, { minLength: 1, maxLength: 20 }), async (all) => {
-      await Promise.all(all.map((each) => speak(each.reduce(harm, conversation))));
+      await Promise.all(all.map((each) => sendRaw(each.reduce(mutateBytes, conversation))));
     }),
     runs(200),
   );
@@ -146,8 +149,10 @@ function open(session: ClientHttp2Session, path: string): ClientHttp2Stream {
   return stream;
 }
 
-const say = (stream: ClientHttp2Stream, request: Partial<ValueOf<typeof watchRequest>>) =>
-  stream.write(framed(encode(watchRequest, create(watchRequest, request))));
+const sendWatchRequest = (
+  stream: ClientHttp2Stream,
+  request: Partial<ValueOf<typeof watchRequest>>,
+) => stream.write(frameMessage(encode(watchRequest, create(watchRequest, request))));
 const everything = create(watchCreateRequest, { key: toBytes("\0"), range_end: toBytes("\0") });
 
 /** A watch on all keys, by a client that reads its events. */
@@ -165,7 +170,7 @@ function watch(session: ClientHttp2Session) {
       pending = pending.subarray(end);
     }
   });
-  say(stream, { create_request: everything });
+  sendWatchRequest(stream, { create_request: everything });
   return { created, keys: (): readonly string[] => seen };
 }
 
@@ -183,8 +188,8 @@ test("thousands of short-lived or stalled watches do not block other watches", a
   for (const [nth, session] of others.entries()) {
     const stream = open(session, "etcdserverpb.Watch/Watch");
     for (let watch_id = 1; watch_id <= 1_000; watch_id += 1) {
-      say(stream, { create_request: { ...everything, watch_id, start_revision: 1 } });
-      if (nth % 3 !== 0) say(stream, { cancel_request: { watch_id } });
+      sendWatchRequest(stream, { create_request: { ...everything, watch_id, start_revision: 1 } });
+      if (nth % 3 !== 0) sendWatchRequest(stream, { cancel_request: { watch_id } });
     }
     // Some end the call, and some disconnect in the middle of it.
     if (nth % 3 === 1) stream.end();

@@ -8,21 +8,21 @@ import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { get } from "../../../scripts/target/request.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { runs } from "../support/runs.ts";
-import { expectDocumented, readAnswers } from "./answers.ts";
-import { converse } from "./client.ts";
-import { inTime, startTarget } from "./target.ts";
+import { expectDocumented, parseResponses } from "./answers.ts";
+import { sendRaw } from "./client.ts";
+import { retryOnTimeout, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 /** A TLS client's first message. */
-let greeting: Buffer;
+let clientHello: Buffer;
 
 beforeAll(async () => {
   target = await startTarget({ ...(await createTlsIdentity("127.0.0.1")), minVersion: "TLSv1.3" });
-  greeting = await recordGreeting();
+  clientHello = await recordClientHello();
 });
 afterAll(() => target.close());
 
-async function recordGreeting(): Promise<Buffer> {
+async function recordClientHello(): Promise<Buffer> {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const address = server.address();
@@ -36,15 +36,19 @@ async function recordGreeting(): Promise<Buffer> {
   return bytes;
 }
 
-type Bend = { readonly at: number; readonly value: number; readonly end: number };
-const bends = fc.record<Bend>({ at: fc.nat(600), value: fc.nat(255), end: fc.nat(600) });
-const bent = ({ at, value, end }: Bend): Uint8Array => {
-  const bytes = Buffer.from(greeting);
+type HelloMutation = { readonly at: number; readonly value: number; readonly end: number };
+const helloMutations = fc.record<HelloMutation>({
+  at: fc.nat(600),
+  value: fc.nat(255),
+  end: fc.nat(600),
+});
+const mutateHello = ({ at, value, end }: HelloMutation): Uint8Array => {
+  const bytes = Buffer.from(clientHello);
   bytes[at % bytes.length] = value;
   return bytes.subarray(0, end % 3 === 0 ? end : bytes.length);
 };
 const pieces = fc.oneof(
-  fc.tuple(bends).map(([bend]) => [bend]),
+  fc.tuple(helloMutations).map(([mutation]) => [mutation]),
   fc.array(fc.uint8Array({ minLength: 1, maxLength: 60 }), { minLength: 1, maxLength: 4 }),
 );
 
@@ -52,17 +56,19 @@ test("arbitrary bytes get TLS, a hint to use TLS, or a closed connection, and th
   await fc.assert(
     fc.asyncProperty(fc.array(pieces, { minLength: 1, maxLength: 8 }), async (all) => {
       const sent = all.map((each) =>
-        each.map((one) => (one instanceof Uint8Array ? one : bent(one))),
+        each.map((one) => (one instanceof Uint8Array ? one : mutateHello(one))),
       );
-      const heard = await Promise.all(sent.map((each) => converse(target.port, each)));
-      for (const [at, bytes] of heard.entries()) {
+      const received = await Promise.all(sent.map((each) => sendRaw(target.port, each)));
+      for (const [at, bytes] of received.entries()) {
         const isTls = sent[at]?.find(({ length }) => length > 0)?.[0] === 0x16;
         // A server's first record is an alert or part of a handshake.
         if (isTls) expect([undefined, 0x15, 0x16]).toContain(bytes[0]);
-        else readAnswers(bytes).forEach(expectDocumented);
+        else parseResponses(bytes).forEach(expectDocumented);
       }
       expect(target.logged()).toEqual([]);
-      const status = await inTime(() => get(`https://127.0.0.1:${target.port}/status`, patienceMs));
+      const status = await retryOnTimeout(() =>
+        get(`https://127.0.0.1:${target.port}/status`, patienceMs),
+      );
       expect(status.status).toBe(200);
     }),
     runs(60),

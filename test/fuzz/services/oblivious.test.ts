@@ -16,7 +16,7 @@ import {
   sealRequest,
 } from "../../../node/src/services/privacy/encapsulation.ts";
 import { startMembers } from "../../node/services/privacy/members.ts";
-import { harm, harms } from "../support/harm.ts";
+import { byteMutations, mutateBytes } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
 
 const latin1 = fc
@@ -46,7 +46,7 @@ test("messages survive a round trip", () => {
 });
 
 test("mutated bytes parse as a message, or fail with what was expected", () => {
-  const changes = fc.array(harms, { minLength: 1, maxLength: 3 });
+  const changes = fc.array(byteMutations, { minLength: 1, maxLength: 3 });
   fc.assert(
     fc.property(requests, responses, changes, (request, response, each) => {
       for (const [written, read, write] of [
@@ -55,8 +55,8 @@ test("mutated bytes parse as a message, or fail with what was expected", () => {
         [Uint8Array.of(2, ...writeRequest(request).subarray(1)), readRequest, writeRequest],
         [writeResponse(response), readResponse, writeResponse],
       ] as const) {
-        const harmed = each.reduce(harm, written);
-        const got = resultOf(() => read(harmed));
+        const mutated = each.reduce(mutateBytes, written);
+        const got = resultOrError(() => read(mutated));
         if (got instanceof Error) expect(got.message).toMatch(/^Binary HTTP: expected /);
         else expect(read(write(got as never))).toEqual(got);
       }
@@ -69,10 +69,10 @@ test("a tampered sealed request cannot be opened", async () => {
   const { privateKey, publicKey } = await generateKeyPair();
   const { sealed } = await sealRequest({ id: 1, publicKey }, Buffer.from("GET /"));
   await fc.assert(
-    fc.asyncProperty(harms, async (how) => {
-      const harmed = harm(sealed, how);
-      fc.pre(Buffer.compare(harmed, sealed) !== 0);
-      await expect(openRequest(privateKey, harmed)).rejects.toThrow();
+    fc.asyncProperty(byteMutations, async (mutation) => {
+      const mutated = mutateBytes(sealed, mutation);
+      fc.pre(Buffer.compare(mutated, sealed) !== 0);
+      await expect(openRequest(privateKey, mutated)).rejects.toThrow();
     }),
     runs(200),
   );
@@ -92,21 +92,21 @@ test("a sealed request gets a sealed response, and anything else gets an error",
     });
   const messages = fc.oneof(requests.map(writeRequest), fc.uint8Array({ maxLength: 200 }));
   await fc.assert(
-    fc.asyncProperty(messages, harms, async (message, how) => {
+    fc.asyncProperty(messages, byteMutations, async (message, mutation) => {
       const { sealed, openResponse } = await sealRequest(key, message);
-      const answer = await send(sealed);
-      expect(answer.status).toBe(200);
-      const opened = await openResponse(new Uint8Array(await answer.arrayBuffer()));
+      const sealedResponse = await send(sealed);
+      expect(sealedResponse.status).toBe(200);
+      const opened = await openResponse(new Uint8Array(await sealedResponse.arrayBuffer()));
       expect(readResponse(opened).status).toBeLessThan(500);
-      const harmed = await send(harm(sealed, how));
-      expect([400, 409]).toContain(harmed.status);
-      expect(harmed.headers.get("content-type")).toBe("application/problem+json");
+      const mutated = await send(mutateBytes(sealed, mutation));
+      expect([400, 409]).toContain(mutated.status);
+      expect(mutated.headers.get("content-type")).toBe("application/problem+json");
     }),
     runs(150),
   );
 });
 
-function resultOf<Result>(run: () => Result): Result | Error {
+function resultOrError<Result>(run: () => Result): Result | Error {
   try {
     return run();
   } catch (error) {

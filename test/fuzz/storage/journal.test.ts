@@ -23,14 +23,14 @@ import { sha256Chain } from "../../../node/src/storage/digest.ts";
 import { StorageError } from "../../../node/src/storage/faults.ts";
 import { openJournal } from "../../../node/src/storage/journal.ts";
 import {
-  appending,
+  createRecordingLog,
   entriesAfter,
   firstEntries,
-  notingLog,
+  makeAppendWrite,
   promised,
   snapshotAt,
 } from "../../node/storage/sample.ts";
-import { type Harm, harm, harms } from "../support/harm.ts";
+import { type ByteMutation, byteMutations, mutateBytes } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
 
 type Opened = {
@@ -40,7 +40,7 @@ type Opened = {
 };
 
 async function open(directory: string): Promise<Opened> {
-  const { log, lines } = notingLog();
+  const { log, lines } = createRecordingLog();
   const counted: string[] = [];
   const journal = await openJournal({
     directory,
@@ -55,7 +55,7 @@ async function open(directory: string): Promise<Opened> {
 }
 
 /** The history of a journal: the final content of its directory, and all states that were durable at some time. */
-type Life = {
+type History = {
   readonly files: ReadonlyMap<string, Uint8Array>;
   readonly logs: readonly (readonly Entry[])[];
   readonly snapshots: readonly Recovered["snapshot"][];
@@ -63,85 +63,89 @@ type Life = {
 };
 
 let root: string;
-let lives: readonly Life[];
+let histories: readonly History[];
 
 beforeAll(async () => {
   root = mkdtempSync(join(tmpdir(), "journal-fuzz-"));
-  lives = [await liveLong(), await liveOn(), await liveAgain()];
+  histories = [
+    await writeAppendHistory(),
+    await writeSnapshotHistory(),
+    await writeOverwriteHistory(),
+  ];
 });
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 /** Appends with one frame each, and promises. */
-async function liveLong(): Promise<Life> {
+async function writeAppendHistory(): Promise<History> {
   const entries = firstEntries(20);
   const directory = freshDirectory();
   const { journal } = await open(directory);
-  for (const entry of entries) await journal.write([appending([entry])]);
+  for (const entry of entries) await journal.write([makeAppendWrite([entry])]);
   for (const term of [1, 2, 3]) {
     await journal.write([{ kind: "promise", promised: promised(term) }]);
   }
   await journal.close();
   return {
-    files: filesIn(directory),
-    logs: prefixesOf(entries),
+    files: readFiles(directory),
+    logs: listPrefixes(entries),
     snapshots: [null],
     promises: [2, 3].map(promised),
   };
 }
 
 /** A snapshot with log entries before and after it. */
-async function liveOn(): Promise<Life> {
+async function writeSnapshotHistory(): Promise<History> {
   const entries = firstEntries(30);
   const directory = freshDirectory();
   const { journal } = await open(directory);
-  for (const entry of entries.slice(0, 24)) await journal.write([appending([entry])]);
+  for (const entry of entries.slice(0, 24)) await journal.write([makeAppendWrite([entry])]);
   const snapshot = snapshotAt(entries[17] ?? expect.fail(), 300);
   await journal.write([{ kind: "promise", promised: promised(7) }]);
   await journal.write([{ kind: "snapshot", snapshot, keepAfter: 10 }]);
-  await journal.write([appending(entries.slice(24))]);
+  await journal.write([makeAppendWrite(entries.slice(24))]);
   await journal.close();
   return {
-    files: filesIn(directory),
-    logs: prefixesOf(entries),
+    files: readFiles(directory),
+    logs: listPrefixes(entries),
     snapshots: [snapshot],
     promises: [promised(7)],
   };
 }
 
 /** A log whose end was replaced twice. */
-async function liveAgain(): Promise<Life> {
+async function writeOverwriteHistory(): Promise<History> {
   const old = firstEntries(12, "old");
   const replacing = entriesAfter(old[4] ?? expect.fail(), 9, "new");
   const again = entriesAfter(replacing[2] ?? expect.fail(), 5, "again");
   const directory = freshDirectory();
   const { journal } = await open(directory);
-  for (const entry of old) await journal.write([appending([entry])]);
-  await journal.write([appending(replacing)]);
-  for (const entry of again) await journal.write([appending([entry])]);
+  for (const entry of old) await journal.write([makeAppendWrite([entry])]);
+  await journal.write([makeAppendWrite(replacing)]);
+  for (const entry of again) await journal.write([makeAppendWrite([entry])]);
   await journal.close();
   const second = [...old.slice(0, 5), ...replacing];
   const third = [...second.slice(0, 8), ...again];
   return {
-    files: filesIn(directory),
-    logs: [...prefixesOf(old), second, ...prefixesOf(third).slice(8)],
+    files: readFiles(directory),
+    logs: [...listPrefixes(old), second, ...listPrefixes(third).slice(8)],
     snapshots: [null],
     promises: [],
   };
 }
 
-const prefixesOf = (entries: readonly Entry[]): (readonly Entry[])[] =>
+const listPrefixes = (entries: readonly Entry[]): (readonly Entry[])[] =>
   Array.from({ length: entries.length + 1 }, (_, length) => entries.slice(0, length));
 
-type Deed =
-  | { readonly kind: "harm"; readonly file: number; readonly harm: Harm }
+type FileFault =
+  | { readonly kind: "harm"; readonly file: number; readonly harm: ByteMutation }
   | { readonly kind: "extend"; readonly file: number; readonly bytes: Uint8Array }
   | { readonly kind: "delete" | "directory" | "unread"; readonly file: number }
   | { readonly kind: "swap" | "copy"; readonly file: number; readonly other: number }
   | { readonly kind: "name"; readonly file: number; readonly as: string };
 
 const file = fc.nat();
-const deeds: fc.Arbitrary<Deed> = fc.oneof(
-  { weight: 5, arbitrary: fc.record({ kind: fc.constant("harm"), file, harm: harms }) },
+const fileFaults: fc.Arbitrary<FileFault> = fc.oneof(
+  { weight: 5, arbitrary: fc.record({ kind: fc.constant("harm"), file, harm: byteMutations }) },
   fc.record({
     kind: fc.constant("extend"),
     file,
@@ -169,18 +173,18 @@ const deeds: fc.Arbitrary<Deed> = fc.oneof(
   }),
 );
 
-function carryOut(directory: string, deed: Deed): void {
+function applyFault(directory: string, fileFault: FileFault): void {
   const names = readdirSync(directory).sort();
   const nameAt = (position: number) => names[position % Math.max(1, names.length)];
-  const name = nameAt(deed.file);
+  const name = nameAt(fileFault.file);
   if (name === undefined) return;
   const path = join(directory, name);
-  switch (deed.kind) {
+  switch (fileFault.kind) {
     case "harm":
-      rewrite(path, (bytes) => harm(bytes, deed.harm));
+      rewrite(path, (bytes) => mutateBytes(bytes, fileFault.harm));
       return;
     case "extend":
-      rewrite(path, (bytes) => Buffer.concat([bytes, deed.bytes]));
+      rewrite(path, (bytes) => Buffer.concat([bytes, fileFault.bytes]));
       return;
     case "directory":
       rmSync(path, { recursive: true });
@@ -188,20 +192,20 @@ function carryOut(directory: string, deed: Deed): void {
       return;
     case "swap":
     case "copy": {
-      const other = join(directory, nameAt(deed.other) ?? name);
+      const other = join(directory, nameAt(fileFault.other) ?? name);
       if (other === path || isDirectory(path) || isDirectory(other)) return;
-      if (deed.kind === "swap") {
-        const kept = readFileSync(other);
+      if (fileFault.kind === "swap") {
+        const original = readFileSync(other);
         copyFileSync(path, other);
-        writeFileSync(path, kept);
+        writeFileSync(path, original);
       } else {
         copyFileSync(path, other);
       }
       return;
     }
     case "name":
-      if (!isDirectory(path) && !isDirectory(join(directory, deed.as))) {
-        copyFileSync(path, join(directory, deed.as));
+      if (!isDirectory(path) && !isDirectory(join(directory, fileFault.as))) {
+        copyFileSync(path, join(directory, fileFault.as));
       }
       return;
     default:
@@ -220,16 +224,16 @@ test("a journal with damaged files returns what was written, or reports what it 
   await fc.assert(
     fc.asyncProperty(
       fc.nat(),
-      fc.array(deeds, { minLength: 1, maxLength: 3 }),
+      fc.array(fileFaults, { minLength: 1, maxLength: 3 }),
       async (which, all) => {
-        const life = lives[which % lives.length] ?? expect.fail();
+        const history = histories[which % histories.length] ?? expect.fail();
         const directory = freshDirectory();
-        for (const [name, bytes] of life.files) writeFileSync(join(directory, name), bytes);
-        for (const deed of all) carryOut(directory, deed);
+        for (const [name, bytes] of history.files) writeFileSync(join(directory, name), bytes);
+        for (const fileFault of all) applyFault(directory, fileFault);
 
         const opened = await openOrRefusal(directory);
-        if (opened instanceof StorageError) expectNamed(opened, directory);
-        else await expectTrue(opened, life, directory);
+        if (opened instanceof StorageError) expectErrorNamesFile(opened, directory);
+        else await expectConsistentRecovery(opened, history, directory);
         rmSync(directory, { recursive: true, force: true });
       },
     ),
@@ -247,23 +251,23 @@ async function openOrRefusal(directory: string): Promise<Opened | StorageError> 
 }
 
 /** A person has to act on a refusal, so it must name the file. */
-function expectNamed({ message, fault }: StorageError, directory: string): void {
+function expectErrorNamesFile({ message, fault }: StorageError, directory: string): void {
   const path = "path" in fault ? fault.path : fault.directory;
   expect(path.startsWith(`${directory}/`), message).toBe(true);
   expect(message).toContain(path);
 }
 
-async function expectTrue(
+async function expectConsistentRecovery(
   { journal, lines, counted }: Opened,
-  { logs, snapshots, promises }: Life,
+  { logs, snapshots, promises }: History,
   directory: string,
 ): Promise<void> {
-  const { promised: word, snapshot, entries } = journal.recovered;
-  expect([...promises, null]).toContainEqual(word);
+  const { promised: recoveredPromise, snapshot, entries } = journal.recovered;
+  expect([...promises, null]).toContainEqual(recoveredPromise);
   expect([...snapshots, null]).toContainEqual(snapshot);
   const base = snapshot?.at.index ?? 0;
-  const found = namesOf(entries);
-  expect(logs.map((log) => namesOf(log.slice(base)))).toContain(found);
+  const found = joinHashes(entries);
+  expect(logs.map((log) => joinHashes(log.slice(base)))).toContain(found);
   // Damage is logged as an error and counted; a torn end is only logged.
   expect(lines.filter(({ level }) => level === "error")).toHaveLength(counted.length);
 
@@ -273,18 +277,18 @@ async function expectTrue(
   await journal.write([{ kind: "promise", promised: promised(99) }]);
   await journal.close();
   const again = await open(directory);
-  expect(namesOf(again.journal.recovered.entries)).toBe(namesOf([...entries, ...more]));
+  expect(joinHashes(again.journal.recovered.entries)).toBe(joinHashes([...entries, ...more]));
   expect(again.journal.recovered.promised).toEqual(promised(99));
   await again.journal.close();
 }
 
-const namesOf = (entries: readonly Entry[]): string => entries.map(({ hash }) => hash).join();
+const joinHashes = (entries: readonly Entry[]): string => entries.map(({ hash }) => hash).join();
 
 function freshDirectory(): string {
   return mkdtempSync(join(root, "data-"));
 }
 
-function filesIn(directory: string): ReadonlyMap<string, Uint8Array> {
+function readFiles(directory: string): ReadonlyMap<string, Uint8Array> {
   const names = readdirSync(directory).filter((name) => !name.startsWith("lock"));
   return new Map(names.map((name) => [name, readFileSync(join(directory, name))]));
 }

@@ -12,15 +12,15 @@ import {
 import { readPck } from "../../../node/src/tee/quote/pck.ts";
 import { parseQuote, QuoteError } from "../../../node/src/tee/quote/quote.ts";
 import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
-import { hierarchy, quoteOf } from "../../node/tee/development.ts";
-import { keyProofOf } from "../../node/tee/evidence.ts";
-import { change, changes, harm, harms } from "../support/harm.ts";
+import { createRawQuote, createTestPki } from "../../node/tee/development.ts";
+import { createKeyProof } from "../../node/tee/evidence.ts";
+import { byteMutations, jsonMutations, mutateBytes, mutateJson } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
 
 let quote: Uint8Array;
 
 beforeAll(async () => {
-  quote = quoteOf(await hierarchy());
+  quote = createRawQuote(await createTestPki());
 });
 
 const detailCharactersMax = 20_000;
@@ -39,12 +39,12 @@ function expectRefusal(
   }
 }
 
-const someHarms = fc.array(harms, { minLength: 1, maxLength: 3 });
+const someMutations = fc.array(byteMutations, { minLength: 1, maxLength: 3 });
 
 test("a mutated quote parses or throws QuoteError", () => {
   fc.assert(
-    fc.property(someHarms, (each) => {
-      expectRefusal(QuoteError, () => readPck(parseQuote(each.reduce(harm, quote))));
+    fc.property(someMutations, (each) => {
+      expectRefusal(QuoteError, () => readPck(parseQuote(each.reduce(mutateBytes, quote))));
     }),
     runs(1_000),
   );
@@ -63,8 +63,8 @@ test("a mutated certificate or revocation list parses or is rejected cleanly", (
   const [leaf, issuer] = readPck(parseQuote(quote)).chain;
   if (leaf === undefined || issuer === undefined) expect.fail("a chain of two at least");
   fc.assert(
-    fc.property(someHarms, (each) => {
-      const bytes = each.reduce(harm, new Uint8Array(leaf.x509.raw));
+    fc.property(someMutations, (each) => {
+      const bytes = each.reduce(mutateBytes, new Uint8Array(leaf.x509.raw));
       expectRefusal(CertificateError, () => readCertificate(bytes));
       expectRefusal(CertificateError, () => readRevocationList(bytes, issuer));
     }),
@@ -96,9 +96,9 @@ test("a mutated event log parses or throws QuoteError", () => {
   fc.assert(
     fc.property(
       fc.array(event, { maxLength: 6 }),
-      fc.array(changes, { maxLength: 3 }),
+      fc.array(jsonMutations, { maxLength: 3 }),
       (log, each) => {
-        const text = JSON.stringify(each.reduce(change, log)) ?? "";
+        const text = JSON.stringify(each.reduce(mutateJson, log)) ?? "";
         expectRefusal(QuoteError, () => readEventLog(text));
       },
     ),
@@ -128,13 +128,13 @@ test("a mutated proof parses or throws QuoteError", () => {
     quote: Buffer.from(quote).toString("hex"),
     eventLog: "[]",
     signature: `0x${"51".repeat(64)}1b`,
-    keyProof: keyProofOf(),
+    keyProof: createKeyProof(),
   };
   expectRefusal(QuoteError, () => parseEvidence(proof));
   fc.assert(
-    fc.property(fc.array(changes, { minLength: 1, maxLength: 3 }), (each) => {
+    fc.property(fc.array(jsonMutations, { minLength: 1, maxLength: 3 }), (each) => {
       expectRefusal(QuoteError, () =>
-        parseEvidence(each.reduce<unknown>(change, proof) as BootProof),
+        parseEvidence(each.reduce<unknown>(mutateJson, proof) as BootProof),
       );
     }),
     runs(600),

@@ -1,4 +1,4 @@
-/** Strangers on the peer port, and faulty members, over real sockets and real TLS. */
+/** Unknown peers on the peer port, and faulty members, over real sockets and real TLS. */
 import { connect, type Socket } from "node:net";
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -8,16 +8,22 @@ import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import type { Limits } from "../../../node/src/transport/limits.ts";
 import type { RejectionReason } from "../../../node/src/transport/rejection.ts";
 import { messages } from "../../node/transport/samples.ts";
-import { ecdsaIdentity, helloOf, knock, knockAs, nowhere } from "../../node/transport/stranger.ts";
+import {
+  connectAs,
+  connectTls,
+  ecdsaIdentity,
+  encodeHello,
+  unreachableAddress,
+} from "../../node/transport/stranger.ts";
 import {
   alice,
   appraisal,
   bob,
   eventually,
-  proofOf,
+  makeProof,
   startPeer,
 } from "../../node/transport/support.ts";
-import { harm, harms } from "../support/harm.ts";
+import { byteMutations, mutateBytes } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
 
 type Peer = Awaited<ReturnType<typeof startPeer>>;
@@ -26,7 +32,7 @@ const reasons: readonly RejectionReason[] = [
   ...(["garbage", "oversized", "certificate", "cluster", "replay", "not-a-member"] as const),
   ...(["wrong-member", "proof", "protocol-version", "timeout", "crowded"] as const),
 ];
-const rejectedBy = ({ rejected }: Peer): number =>
+const countRejections = ({ rejected }: Peer): number =>
   reasons.reduce((total, reason) => total + rejected(reason), 0);
 
 const confidence = encodeFrame({
@@ -36,9 +42,9 @@ const confidence = encodeFrame({
 const ping = encodeFrame({ kind: "ping" });
 
 /** Alice, who knows bob. Only bob's own unchanged proof is valid. */
-async function aliceKnowingBob(limits: Partial<Limits>) {
+async function startAliceWithBobInRoster(limits: Partial<Limits>) {
   const key = await createBootIdentity();
-  const honest = JSON.stringify(proofOf(bob, key));
+  const honest = JSON.stringify(makeProof(bob, key));
   const a = await startPeer(alice, {
     limits,
     verify: async (proof) => {
@@ -46,22 +52,22 @@ async function aliceKnowingBob(limits: Partial<Limits>) {
       return appraisal;
     },
   });
-  a.peers.setRoster([nowhere(bob)]);
-  return { a, key, hello: helloOf(proofOf(bob, key)) };
+  a.peers.setRoster([unreachableAddress(bob)]);
+  return { a, key, hello: encodeHello(makeProof(bob, key)) };
 }
 
 /** On a busy machine bob may miss alice's short limits too. Then he dials again, as members do. */
-async function expectBobIsHeard(a: Peer, key: Awaited<ReturnType<typeof createBootIdentity>>) {
+async function expectBobCanConnect(a: Peer, key: Awaited<ReturnType<typeof createBootIdentity>>) {
   const before = a.messages.length;
-  const isHeard = () => a.messages.length > before;
+  const hasMessageArrived = () => a.messages.length > before;
   async function dial(): Promise<boolean> {
-    const { socket, heard } = knockAs(a, key);
-    socket.write(helloOf(proofOf(bob, key)));
+    const { socket, heard } = connectAs(a, key);
+    socket.write(encodeHello(makeProof(bob, key)));
     await eventually(() => heard().length > 0 || socket.destroyed);
     socket.write(confidence);
-    await eventually(() => isHeard() || socket.destroyed);
+    await eventually(() => hasMessageArrived() || socket.destroyed);
     socket.destroy();
-    return isHeard();
+    return hasMessageArrived();
   }
   await expect.poll(dial).toBe(true);
 }
@@ -84,9 +90,9 @@ const garbage = fc.oneof(
 );
 
 test("an unknown peer is rejected whatever it sends, and is counted once", async () => {
-  const { a, key, hello } = await aliceKnowingBob({ helloMs: 300, silenceMs: 400 });
+  const { a, key, hello } = await startAliceWithBobInRoster({ helloMs: 300, silenceMs: 400 });
   const other = ecdsaIdentity();
-  const strangers = fc.oneof(
+  const unknownPeers = fc.oneof(
     fc.record({ how: fc.constant("plain"), says: garbage }),
     fc.record({ how: fc.constant("bare"), says: garbage }),
     fc.record({ how: fc.constant("ecdsa"), says: fc.constant(hello) }),
@@ -94,8 +100,8 @@ test("an unknown peer is rejected whatever it sends, and is counted once", async
     fc.record({
       how: fc.constant("tls"),
       says: fc
-        .array(harms, { minLength: 1, maxLength: 2 })
-        .map((each) => each.reduce(harm, hello))
+        .array(byteMutations, { minLength: 1, maxLength: 2 })
+        .map((each) => each.reduce(mutateBytes, hello))
         // Bytes after an intact hello are bob's own.
         .filter(
           (bytes) =>
@@ -104,30 +110,30 @@ test("an unknown peer is rejected whatever it sends, and is counted once", async
     }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(strangers, { minLength: 1, maxLength: 12 }), async (all) => {
-      const before = rejectedBy(a);
+    fc.asyncProperty(fc.array(unknownPeers, { minLength: 1, maxLength: 12 }), async (all) => {
+      const before = countRejections(a);
       await Promise.all(
         all.map(({ how, says }) => {
-          if (how === "plain") return plainly(a.peers.port, says);
-          const knocked =
+          if (how === "plain") return sendPlaintext(a.peers.port, says);
+          const connection =
             how === "bare"
-              ? knock(a, { rejectUnauthorized: false })
-              : knockAs(a, how === "ecdsa" ? other : key);
-          knocked.socket.write(says);
-          return knocked.closed;
+              ? connectTls(a, { rejectUnauthorized: false })
+              : connectAs(a, how === "ecdsa" ? other : key);
+          connection.socket.write(says);
+          return connection.closed;
         }),
       );
-      await eventually(() => rejectedBy(a) - before >= all.length);
-      expect(rejectedBy(a) - before).toBe(all.length);
+      await eventually(() => countRejections(a) - before >= all.length);
+      expect(countRejections(a) - before).toBe(all.length);
       expect(a.messages).toEqual([]);
     }),
     runs(15),
   );
-  await expectBobIsHeard(a, key);
+  await expectBobCanConnect(a, key);
 });
 
 test("a verified member's mangled frames decode, or close its channel and are counted", async () => {
-  const { a, key, hello } = await aliceKnowingBob({ helloMs: 60_000, silenceMs: 400 });
+  const { a, key, hello } = await startAliceWithBobInRoster({ helloMs: 60_000, silenceMs: 400 });
   const stream = fc
     .array(
       fc.oneof(
@@ -141,13 +147,13 @@ test("a verified member's mangled frames decode, or close its channel and are co
     )
     .chain((all) =>
       fc
-        .array(harms, { minLength: 1, maxLength: 3 })
-        .map((each) => each.reduce(harm, Buffer.concat(all))),
+        .array(byteMutations, { minLength: 1, maxLength: 3 })
+        .map((each) => each.reduce(mutateBytes, Buffer.concat(all))),
     );
   await fc.assert(
     fc.asyncProperty(stream, async (bytes) => {
-      const before = rejectedBy(a);
-      const { socket, heard, closed } = knockAs(a, key);
+      const before = countRejections(a);
+      const { socket, heard, closed } = connectAs(a, key);
       socket.write(hello);
       await eventually(() => heard().length > 0);
       const greeting = heard().length;
@@ -159,17 +165,17 @@ test("a verified member's mangled frames decode, or close its channel and are co
       });
       await eventually(() => isClosed || heard().length > greeting);
       // A half frame leads to a timeout, which is not counted as a rejection. Everything else is.
-      expect(rejectedBy(a) - before).toBeLessThanOrEqual(1);
+      expect(countRejections(a) - before).toBeLessThanOrEqual(1);
       socket.destroy();
       await closed;
     }),
     runs(40),
   );
-  await expectBobIsHeard(a, key);
+  await expectBobCanConnect(a, key);
   expect(a.lines.filter(({ level }) => level === "error")).toEqual([]);
 });
 
-function plainly(port: number, says: Uint8Array): Promise<void> {
+function sendPlaintext(port: number, says: Uint8Array): Promise<void> {
   return new Promise((resolve) => {
     const socket: Socket = connect({ port, host: "127.0.0.1" }, () => socket.write(says));
     socket.on("error", () => {});

@@ -11,9 +11,9 @@ import {
 } from "../../../node/src/consensus/state/ids.ts";
 import { createRoster } from "../../../node/src/consensus/state/roster.ts";
 import { sha256Chain } from "../../../node/src/storage/digest.ts";
-import { faultOf } from "../../support/faults.ts";
-import { coldAfter, genesisOf } from "../consensus/support.ts";
-import { bootKeyOf, registrationOf, startWorld, type World } from "./nodes.ts";
+import { catchFault } from "../../support/faults.ts";
+import { hashGenesis, withColdStart } from "../consensus/support.ts";
+import { startWorld, testBootKey, testRegistration, type World } from "./nodes.ts";
 
 // The tests share one chain: each continues where the last one ended.
 let world: World;
@@ -25,23 +25,23 @@ beforeAll(async () => {
 });
 afterAll(() => world.stop());
 
-function chainOf(node: number): ClusterChain {
+function nodeChain(node: number): ClusterChain {
   const chain = chains[node];
   if (chain === undefined) throw new Error(`there is no node ${node}`);
   return chain;
 }
 
-function walletOf(node: number): MemberId {
+function walletAddress(node: number): MemberId {
   return world.enclaves[node]?.wallet.address ?? expect.unreachable(`there is no node ${node}`);
 }
 
 async function register(node: number, tokenId = BigInt(node + 1)): Promise<void> {
   const instanceId = world.enclaves[node]?.instanceId ?? "";
-  await chainOf(node).register(tokenId, registrationOf(node, instanceId));
+  await nodeChain(node).register(tokenId, testRegistration(node, instanceId));
 }
 
 test("before anyone registered, there is no mandate, no leader and no member", async () => {
-  const { view, members, pending, owner } = await chainOf(0).read();
+  const { view, members, pending, owner } = await nodeChain(0).read();
 
   expect(view).toEqual({
     mandate: 0,
@@ -62,43 +62,43 @@ test("before anyone registered, there is no mandate, no leader and no member", a
 });
 
 test("a node finds the token minted to its wallet, or learns that it has none", async () => {
-  expect(await chainOf(0).standing()).toEqual({ kind: "token", tokenId: 1n });
-  expect(await chainOf(4).standing()).toEqual({ kind: "no-token", wallet: walletOf(4) });
+  expect(await nodeChain(0).standing()).toEqual({ kind: "token", tokenId: 1n });
+  expect(await nodeChain(4).standing()).toEqual({ kind: "no-token", wallet: walletAddress(4) });
 });
 
 test("a registration with the guest agent's key proof is accepted and shows in the view", async () => {
   await register(0);
-  const { view, members } = await chainOf(0).read();
+  const { view, members } = await nodeChain(0).read();
 
   expect(view.mandate).toBe(0);
   expect(members).toEqual([
     {
       slot: 0,
       tokenId: 1n,
-      id: walletOf(0),
+      id: walletAddress(0),
       instanceId: world.enclaves[0]?.instanceId,
-      bootKey: bootKeyOf(0),
+      bootKey: testBootKey(0),
       endpoint: "http://127.0.0.1:8081",
       peerEndpoint: "127.0.0.1:9081",
       revoked: false,
       departing: false,
     },
   ]);
-  const { endpoint, peerEndpoint } = registrationOf(0, "");
+  const { endpoint, peerEndpoint } = testRegistration(0, "");
   const addresses = { endpoint, peerEndpoint };
-  const registered = { kind: "registered", tokenId: 1n, bootKey: bootKeyOf(0), ...addresses };
-  expect(await chainOf(0).standing()).toEqual({ ...registered, waiting: true });
+  const registered = { kind: "registered", tokenId: 1n, bootKey: testBootKey(0), ...addresses };
+  expect(await nodeChain(0).standing()).toEqual({ ...registered, waiting: true });
 });
 
 test("another instance's id is refused, with the contract's own error and its values", async () => {
-  const foreign = registrationOf(1, world.enclaves[2]?.instanceId ?? "");
-  const fault = await faultOf(chainOf(1).register(2n, foreign));
+  const foreign = testRegistration(1, world.enclaves[2]?.instanceId ?? "");
+  const fault = await catchFault(nodeChain(1).register(2n, foreign));
   expect(fault).toMatchObject({ code: "chain.reverted", call: "register" });
   expect((fault as { error: string }).error).toMatch(/^[A-Z]\w+\(.*\)$/);
 });
 
 test("registering with another wallet's token is refused with NotNodeWallet", async () => {
-  expect(await faultOf(register(1, 3n))).toEqual({
+  expect(await catchFault(register(1, 3n))).toEqual({
     code: "chain.reverted",
     call: "register",
     error: expect.stringMatching(/^NotNodeWallet\(3, 0x[0-9a-fA-F]{40}, 0x[0-9a-fA-F]{40}\)$/),
@@ -107,173 +107,178 @@ test("registering with another wallet's token is refused with NotNodeWallet", as
 
 test("the registration that completes the genesis starts mandate 1 under a leader", async () => {
   await Promise.all([register(1), register(2)]);
-  const { view, members } = await chainOf(0).read();
+  const { view, members } = await nodeChain(0).read();
 
   expect(view.mandate).toBe(1);
-  expect(members.map(({ id }) => id).sort()).toEqual([0, 1, 2].map(walletOf).sort());
+  expect(members.map(({ id }) => id).sort()).toEqual([0, 1, 2].map(walletAddress).sort());
   expect(members.map(({ id }) => id)).toContain(view.leader);
   expect(view.roster).toEqual(createRoster(members, sha256Chain));
-  expect(view.beginnings).toEqual([genesisOf(view.roster)]);
-  expect(await chainOf(0).standing()).toMatchObject({ kind: "registered", waiting: false });
+  expect(view.beginnings).toEqual([hashGenesis(view.roster)]);
+  expect(await nodeChain(0).standing()).toMatchObject({ kind: "registered", waiting: false });
 });
 
 test("a node that registers after genesis is pending, and not in the roster", async () => {
-  const before = await chainOf(0).read();
+  const before = await nodeChain(0).read();
   await register(3);
-  const { view, pending } = await chainOf(0).read();
+  const { view, pending } = await nodeChain(0).read();
 
-  expect(pending.map(({ id }) => id)).toEqual([walletOf(3)]);
-  const waiting = [{ slot: 3, id: walletOf(3), bootKey: bootKeyOf(3) }];
+  expect(pending.map(({ id }) => id)).toEqual([walletAddress(3)]);
+  const waiting = [{ slot: 3, id: walletAddress(3), bootKey: testBootKey(3) }];
   expect(view).toEqual({ ...before.view, pending: waiting });
-  expect(await chainOf(3).standing()).toMatchObject({ kind: "registered", waiting: true });
+  expect(await nodeChain(3).standing()).toMatchObject({ kind: "registered", waiting: true });
 });
 
 test("a node that moved updates its endpoints in the contract, and keeps its slot", async () => {
   const moved = { endpoint: "https://node.example", peerEndpoint: "[fd00::1]:9081" };
-  const before = await chainOf(0).read();
-  await chainOf(0).updatePeerEndpoint(moved.peerEndpoint);
-  await chainOf(0).updateEndpoint(moved.endpoint);
-  const { view, members } = await chainOf(0).read();
+  const before = await nodeChain(0).read();
+  await nodeChain(0).updatePeerEndpoint(moved.peerEndpoint);
+  await nodeChain(0).updateEndpoint(moved.endpoint);
+  const { view, members } = await nodeChain(0).read();
 
   expect(view).toEqual(before.view);
-  expect(members.find(({ id }) => id === walletOf(0))).toMatchObject(moved);
-  expect(await chainOf(0).standing()).toMatchObject(moved);
+  expect(members.find(({ id }) => id === walletAddress(0))).toMatchObject(moved);
+  expect(await nodeChain(0).standing()).toMatchObject(moved);
 });
 
 test("announcing a boot changes nothing that nodes read", async () => {
-  const before = await chainOf(0).read();
-  await chainOf(0).announceBoot(bootKey("cc".repeat(32)), `0x${"dd".repeat(32)}`);
-  const after = await chainOf(0).read();
+  const before = await nodeChain(0).read();
+  await nodeChain(0).announceBoot(bootKey("cc".repeat(32)), `0x${"dd".repeat(32)}`);
+  const after = await nodeChain(0).read();
 
   expect(after.block.number).toBe(before.block.number + 1n);
   expect(after.members).toEqual(before.members);
 });
 
 test("a quorum's signatures, in any order, start the next mandate under the successor", async () => {
-  const { view } = await chainOf(0).read();
-  const successor = await slotOtherThanLeader();
+  const { view } = await nodeChain(0).read();
+  const successor = await findFollower();
   const deadline = Math.floor(Date.now() / 1_000) + 3_600;
   const statement = { mandate: view.mandate, successorSlot: successor.slot, deadline };
-  const signatures = await votes(statement, view.leader, [2, 0]);
-  await chainOf(3).submitNoConfidence({ ...statement, signatures });
+  const signatures = await signVotes(statement, view.leader, [2, 0]);
+  await nodeChain(3).submitNoConfidence({ ...statement, signatures });
 
-  const after = await chainOf(1).read();
+  const after = await nodeChain(1).read();
   expect(after.view).toMatchObject({ mandate: view.mandate + 1, leader: successor.id });
 });
 
 test("a certificate for a mandate that is over is refused as stale, at no cost", async () => {
-  const successor = await slotOtherThanLeader();
+  const successor = await findFollower();
   const deadline = Math.floor(Date.now() / 1_000) + 3_600;
   const statement = { mandate: mandate(1), successorSlot: successor.slot, deadline };
-  const certificate = { ...statement, signatures: await votes(statement, walletOf(0), [0, 1]) };
-  const before = await world.anvil.rpc<string>("eth_getBalance", [walletOf(0), "latest"]);
+  const certificate = {
+    ...statement,
+    signatures: await signVotes(statement, walletAddress(0), [0, 1]),
+  };
+  const before = await world.anvil.rpc<string>("eth_getBalance", [walletAddress(0), "latest"]);
 
-  expect(await faultOf(chainOf(0).submitNoConfidence(certificate))).toEqual({
+  expect(await catchFault(nodeChain(0).submitNoConfidence(certificate))).toEqual({
     code: "chain.reverted",
     call: "submitNoConfidence",
     error: "StaleMandate(1, 2)",
   });
-  expect(await world.anvil.rpc("eth_getBalance", [walletOf(0), "latest"])).toBe(before);
+  expect(await world.anvil.rpc("eth_getBalance", [walletAddress(0), "latest"])).toBe(before);
 });
 
 test("members vote one by one, can withdraw a vote, and the deciding vote starts the mandate", async () => {
-  const { view } = await chainOf(0).read();
-  const successor = await slotOtherThanLeader();
+  const { view } = await nodeChain(0).read();
+  const successor = await findFollower();
   const vote = { mandate: view.mandate, successorSlot: successor.slot };
 
-  await chainOf(0).castVote({ ...vote, noConfidence: true });
-  await chainOf(0).castVote({ ...vote, noConfidence: false });
-  await chainOf(1).castVote({ ...vote, noConfidence: true });
-  expect((await chainOf(0).read()).view.mandate).toBe(view.mandate);
+  await nodeChain(0).castVote({ ...vote, noConfidence: true });
+  await nodeChain(0).castVote({ ...vote, noConfidence: false });
+  await nodeChain(1).castVote({ ...vote, noConfidence: true });
+  expect((await nodeChain(0).read()).view.mandate).toBe(view.mandate);
 
-  await chainOf(2).castVote({ ...vote, noConfidence: true });
-  const after = await chainOf(0).read();
+  await nodeChain(2).castVote({ ...vote, noConfidence: true });
+  const after = await nodeChain(0).read();
   expect(after.view).toMatchObject({ mandate: view.mandate + 1, leader: successor.id });
 });
 
 test("a leader change lists the voters who decided it, whichever blocks are read", async () => {
-  const { members } = await chainOf(0).read();
-  const slotsOf = (...nodes: number[]) =>
-    members.filter(({ id }) => nodes.map(walletOf).includes(id)).map(({ slot }) => slot);
+  const { members } = await nodeChain(0).read();
+  const findSlots = (...nodes: number[]) =>
+    members.filter(({ id }) => nodes.map(walletAddress).includes(id)).map(({ slot }) => slot);
   async function votersAfter(
     change: (
       against: { mandate: Mandate; successorSlot: number },
       leader: MemberId | null,
     ) => Promise<void>,
   ) {
-    const { view } = await chainOf(0).read();
+    const { view } = await nodeChain(0).read();
     await change(
-      { mandate: view.mandate, successorSlot: (await slotOtherThanLeader()).slot },
+      { mandate: view.mandate, successorSlot: (await findFollower()).slot },
       view.leader,
     );
-    const { number } = (await chainOf(0).read()).block;
-    const [alone] = await chainOf(0).readMandates(number, number);
-    expect((await chainOf(0).readMandates(0n, number)).at(-1)).toEqual(alone);
+    const { number } = (await nodeChain(0).read()).block;
+    const [alone] = await nodeChain(0).readMandates(number, number);
+    expect((await nodeChain(0).readMandates(0n, number)).at(-1)).toEqual(alone);
     return alone?.voters;
   }
 
   const bySignatures = await votersAfter(async (against, leader) => {
-    await chainOf(1).castVote({ ...against, noConfidence: true });
+    await nodeChain(1).castVote({ ...against, noConfidence: true });
     const statement = { ...against, deadline: Math.floor(Date.now() / 1_000) + 3_600 };
-    await chainOf(0).submitNoConfidence({
+    await nodeChain(0).submitNoConfidence({
       ...statement,
-      signatures: await votes(statement, leader, [0, 2]),
+      signatures: await signVotes(statement, leader, [0, 2]),
     });
   });
-  expect(bySignatures).toEqual(slotsOf(0, 2));
+  expect(bySignatures).toEqual(findSlots(0, 2));
   const oneByOne = await votersAfter(async (against) => {
-    await chainOf(0).castVote({ ...against, noConfidence: true });
-    await chainOf(0).castVote({ ...against, noConfidence: false });
-    await chainOf(1).castVote({ ...against, noConfidence: true });
-    await chainOf(2).castVote({ ...against, noConfidence: true });
+    await nodeChain(0).castVote({ ...against, noConfidence: true });
+    await nodeChain(0).castVote({ ...against, noConfidence: false });
+    await nodeChain(1).castVote({ ...against, noConfidence: true });
+    await nodeChain(2).castVote({ ...against, noConfidence: true });
   });
-  expect(oneByOne).toEqual(slotsOf(1, 2));
+  expect(oneByOne).toEqual(findSlots(1, 2));
 });
 
 test("votes of all members at the same time start one mandate, and no vote is lost to a nonce", async () => {
-  const { view } = await chainOf(0).read();
-  const successor = await slotOtherThanLeader();
+  const { view } = await nodeChain(0).read();
+  const successor = await findFollower();
   const vote = { mandate: view.mandate, successorSlot: successor.slot, noConfidence: true };
 
   const outcomes = await Promise.all(
-    [0, 1, 2].map((node) => faultOf(chainOf(node).castVote(vote))),
+    [0, 1, 2].map((node) => catchFault(nodeChain(node).castVote(vote))),
   );
   const refusals = outcomes.filter((outcome) => outcome !== "accepted");
   expect(refusals.length).toBeLessThanOrEqual(1);
   for (const refusal of refusals) {
     expect(refusal).toMatchObject({ error: `StaleMandate(${view.mandate}, ${view.mandate + 1})` });
   }
-  expect((await chainOf(0).read()).view.mandate).toBe(view.mandate + 1);
+  expect((await nodeChain(0).read()).view.mandate).toBe(view.mandate + 1);
 });
 
 test("the leader hands over, and a follower cannot", async () => {
-  const { view } = await chainOf(0).read();
-  const leader = [0, 1, 2].find((node) => walletOf(node) === view.leader) ?? -1;
-  const successor = await slotOtherThanLeader();
+  const { view } = await nodeChain(0).read();
+  const leader = [0, 1, 2].find((node) => walletAddress(node) === view.leader) ?? -1;
+  const successor = await findFollower();
   const change = { mandate: view.mandate, successorSlot: successor.slot };
 
   const follower = [0, 1, 2].find((node) => node !== leader) ?? -1;
-  const fault = await faultOf(chainOf(follower).handOver(change));
+  const fault = await catchFault(nodeChain(follower).handOver(change));
   expect(fault).toMatchObject({ error: expect.stringMatching(/^NotLeader\(0x/) });
 
-  await chainOf(leader).handOver(change);
-  expect((await chainOf(0).read()).view.leader).toBe(successor.id);
+  await nodeChain(leader).handOver(change);
+  expect((await nodeChain(0).read()).view.leader).toBe(successor.id);
 });
 
 test("a cold start replaces the roster's boot keys, and appends a new beginning", async () => {
-  const { view, members } = await chainOf(0).read();
-  const leader = [0, 1, 2].find((node) => walletOf(node) === view.leader) ?? -1;
+  const { view, members } = await nodeChain(0).read();
+  const leader = [0, 1, 2].find((node) => walletAddress(node) === view.leader) ?? -1;
   const bootKeys = members.map(({ slot }) => bootKey(`${slot}`.padStart(64, "e")));
   const start = { mandate: view.mandate, bootKeys };
   const unknown = hash("ab".repeat(32));
-  expect(await faultOf(chainOf(leader).coldStart({ ...start, former: unknown }))).toMatchObject({
+  expect(
+    await catchFault(nodeChain(leader).coldStart({ ...start, former: unknown })),
+  ).toMatchObject({
     error: `UnknownBeginning(0x${unknown})`,
   });
   const [former = noHash] = view.beginnings;
-  await chainOf(leader).coldStart({ ...start, former });
+  await nodeChain(leader).coldStart({ ...start, former });
 
-  const after = await chainOf(0).read();
-  const cold = coldAfter(view, after.view.roster, view.mandate + 1);
+  const after = await nodeChain(0).read();
+  const cold = withColdStart(view, after.view.roster, view.mandate + 1);
   expect(after.view.beginnings).toEqual(cold.beginnings);
   expect(after.view).toMatchObject({ mandate: view.mandate + 1, coldMandate: view.mandate + 1 });
   expect(after.members.map((member) => member.bootKey)).toEqual(bootKeys);
@@ -282,7 +287,7 @@ test("a cold start replaces the roster's boot keys, and appends a new beginning"
 
 test("concurrent calls from one wallet get different nonces", async () => {
   const calls = Array.from({ length: 8 }, (_, at) =>
-    chainOf(0).announceBoot(bootKey(`${at}`.padStart(64, "f")), `0x${"dd".repeat(32)}`),
+    nodeChain(0).announceBoot(bootKey(`${at}`.padStart(64, "f")), `0x${"dd".repeat(32)}`),
   );
   await expect(Promise.all(calls)).resolves.toHaveLength(8);
 });
@@ -290,33 +295,33 @@ test("concurrent calls from one wallet get different nonces", async () => {
 test("a revoked member appears in the view, and a revoked non-member's standing is revoked", async () => {
   await world.membership.revoke(2n);
   await world.membership.revoke(4n);
-  const { view } = await chainOf(0).read();
+  const { view } = await nodeChain(0).read();
 
-  expect(view.revoked).toEqual([walletOf(1)]);
-  expect(await chainOf(1).standing()).toMatchObject({ kind: "registered", tokenId: 2n });
-  expect(await chainOf(3).standing()).toEqual({ kind: "revoked", tokenId: 4n });
+  expect(view.revoked).toEqual([walletAddress(1)]);
+  expect(await nodeChain(1).standing()).toMatchObject({ kind: "registered", tokenId: 2n });
+  expect(await nodeChain(3).standing()).toEqual({ kind: "revoked", tokenId: 4n });
 });
 
 test("a transaction from a wallet without funds fails with the endpoint's message", async () => {
-  await world.anvil.rpc("anvil_setBalance", [walletOf(0), "0x0"]);
-  const fault = await faultOf(chainOf(0).announceBoot(bootKeyOf(0), `0x${"dd".repeat(32)}`));
+  await world.anvil.rpc("anvil_setBalance", [walletAddress(0), "0x0"]);
+  const fault = await catchFault(nodeChain(0).announceBoot(testBootKey(0), `0x${"dd".repeat(32)}`));
   expect(fault).toMatchObject({ code: "chain.refused", call: "announceBoot" });
   expect((fault as { reason: string }).reason).toMatch(/insufficient funds/i);
 });
 
-async function slotOtherThanLeader() {
-  const { view, members } = await chainOf(0).read();
+async function findFollower() {
+  const { view, members } = await nodeChain(0).read();
   const [other] = members.filter(({ id }) => id !== view.leader);
   if (other === undefined) throw new Error("there is no other member");
   return other;
 }
 
-async function votes(
+async function signVotes(
   statement: { mandate: Mandate; successorSlot: number; deadline: number },
   leader: MemberId | null,
   nodes: readonly number[],
 ) {
-  const { members } = await chainOf(0).read();
+  const { members } = await nodeChain(0).read();
   if (leader === null) throw new Error("there is no leader to depose");
   const vote = { kind: "no-confidence", leader, ...statement } as const;
   return await Promise.all(
@@ -324,7 +329,7 @@ async function votes(
       const enclave = world.enclaves[node];
       const member = members.find(({ id }) => id === enclave?.wallet.address);
       if (enclave === undefined || member === undefined) throw new Error(`no member ${node}`);
-      const sign = createVoteSigner(chainOf(0), enclave.wallet);
+      const sign = createVoteSigner(nodeChain(0), enclave.wallet);
       return { slot: member.slot, signature: await sign(vote) };
     }),
   );

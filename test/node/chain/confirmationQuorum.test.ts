@@ -1,50 +1,53 @@
 import { expect, test } from "vitest";
 import type { Tamper } from "../../support/rpcProxy.ts";
 import {
+  freezeLatestBlock,
   handOver,
-  isAboutOlder,
+  isHistoricalCall,
   mine,
-  open,
-  proxyOf,
-  prunes,
-  stopsHere,
-  worldInTerm1,
+  openRecordedChain,
+  rejectsHistoricalCalls,
+  startTestProxy,
+  startWorldInMandate1,
 } from "./confirming.ts";
 import type { World } from "./nodes.ts";
 
 test("an endpoint without old state does not stop a quorum of others from confirming", async () => {
-  const world = await worldInTerm1();
-  const proxies = await Promise.all([1, 2, 3].map(() => proxyOf(world)));
-  proxies[0]?.tamper(prunes);
+  const world = await startWorldInMandate1();
+  const proxies = await Promise.all([1, 2, 3].map(() => startTestProxy(world)));
+  proxies[0]?.tamper(rejectsHistoricalCalls);
   await mine(world, 2);
-  const { chain } = await open(world, { rpcUrls: proxies.map(({ url }) => url), rpcQuorum: 2 });
-  // A read ends with the first two answers, and one of them may be from the endpoint without old state.
+  const { chain } = await openRecordedChain(world, {
+    rpcUrls: proxies.map(({ url }) => url),
+    rpcQuorum: 2,
+  });
+  // A read ends with the first two responses, and one of them may come from the endpoint without old state.
   await expect.poll(async () => (await chain.read()).view.confirmed).toBe(true);
 });
 
-/** Answers questions about an older block with the state of the newest one. */
-const showsNewest =
+/** Responds to calls for an older block with the state of the newest block. */
+const returnsNewestState =
   (world: World): Tamper =>
-  async (call, answer) =>
-    isAboutOlder(call)
+  async (call, forward) =>
+    isHistoricalCall(call)
       ? JSON.stringify({ result: await world.anvil.rpc("eth_call", [call.params[0], "latest"]) })
-      : await answer();
+      : await forward();
 
-const countsBlocksAhead = (): Tamper => async (call, answer) => {
-  if (call.method !== "eth_getBlockByNumber") return await answer();
-  const { result } = JSON.parse(await answer()) as { result: { number: string } };
+const inflatesBlockNumber = (): Tamper => async (call, forward) => {
+  if (call.method !== "eth_getBlockByNumber") return await forward();
+  const { result } = JSON.parse(await forward()) as { result: { number: string } };
   return JSON.stringify({
     result: { ...result, number: `0x${(Number(result.number) + 2).toString(16)}` },
   });
 };
 
 test.each([
-  ["answers about the newest block instead", showsNewest],
-  ["gives its newest block too high a number", countsBlocksAhead],
+  ["answers about the newest block instead", returnsNewestState],
+  ["gives its newest block too high a number", inflatesBlockNumber],
 ])("with a quorum of two, nothing is confirmed when one endpoint %s", async (_, tamper) => {
-  const world = await worldInTerm1();
-  const proxies = await Promise.all([1, 2].map(() => proxyOf(world)));
-  const { chain, lines, counts } = await open(world, {
+  const world = await startWorldInMandate1();
+  const proxies = await Promise.all([1, 2].map(() => startTestProxy(world)));
+  const { chain, lines, counts } = await openRecordedChain(world, {
     rpcUrls: proxies.map(({ url }) => url),
     rpcQuorum: 2,
   });
@@ -56,34 +59,34 @@ test.each([
 });
 
 test("endpoints one block apart do not disagree: a mandate is confirmed once both find it so", async () => {
-  const world = await worldInTerm1();
-  const proxies = await Promise.all([1, 2].map(() => proxyOf(world)));
+  const world = await startWorldInMandate1();
+  const proxies = await Promise.all([1, 2].map(() => startTestProxy(world)));
   await mine(world);
-  proxies[0]?.tamper(await stopsHere(world));
+  proxies[0]?.tamper(await freezeLatestBlock(world));
   await mine(world);
-  const { chain, lines, counts } = await open(world, {
+  const { chain, lines, counts } = await openRecordedChain(world, {
     rpcUrls: proxies.map(({ url }) => url),
     rpcQuorum: 2,
   });
   for (const _ of [1, 2, 3]) {
     expect((await chain.read()).view).toMatchObject({ mandate: 1, confirmed: false });
   }
-  proxies[0]?.tamper((_, answer) => answer());
+  proxies[0]?.tamper((_, forward) => forward());
   expect((await chain.read()).view).toMatchObject({ mandate: 1, confirmed: true });
   expect(counts.of("chain_disagreements_total")).toBe(0);
   expect(lines).toEqual([]);
 });
 
 test("an endpoint that still shows the previous mandate does not count towards confirming the next", async () => {
-  const world = await worldInTerm1();
-  const proxies = await Promise.all([1, 2, 3].map(() => proxyOf(world)));
+  const world = await startWorldInMandate1();
+  const proxies = await Promise.all([1, 2, 3].map(() => startTestProxy(world)));
   await mine(world, 2);
-  proxies[0]?.tamper(await stopsHere(world)); // mandate 1, confirmed
+  proxies[0]?.tamper(await freezeLatestBlock(world)); // mandate 1, confirmed
   await handOver(world);
   await mine(world);
-  proxies[1]?.tamper(await stopsHere(world)); // mandate 2, one block before it is confirmed
+  proxies[1]?.tamper(await freezeLatestBlock(world)); // mandate 2, one block before it is confirmed
   await mine(world);
-  const { chain, counts } = await open(world, {
+  const { chain, counts } = await openRecordedChain(world, {
     rpcUrls: proxies.map(({ url }) => url),
     rpcQuorum: 2,
   });

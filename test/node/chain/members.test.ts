@@ -4,20 +4,20 @@ import { createCheckpointSigner } from "../../../node/src/chain/signed/checkpoin
 import { createVoteSigner } from "../../../node/src/chain/signed/votes.ts";
 import type { Checkpoint } from "../../../node/src/consensus/checkpoints/checkpoint.ts";
 import { bootKey, hash, type MemberId, mandate } from "../../../node/src/consensus/state/ids.ts";
-import { faultOf } from "../../support/faults.ts";
-import { bootOf, genesisOf, rosterOfBoots } from "../consensus/support.ts";
+import { catchFault } from "../../support/faults.ts";
+import { hashGenesis, makeBoot, makeRoster } from "../consensus/support.ts";
 import { createdBy } from "./createdBy.ts";
-import { bootKeyOf, startWorld, type World } from "./nodes.ts";
+import { startWorld, testBootKey, type World } from "./nodes.ts";
 
 // The tests share one chain: each continues where the last one ended.
 let world: World;
 let chains: readonly ClusterChain[];
 const quoteHash = `0x${"9a".repeat(32)}`;
 /** The first node restarts before the genesis is complete. */
-const genesis = [bootKey("cc".repeat(32)), bootKeyOf(1), bootKeyOf(2)];
+const genesis = [bootKey("cc".repeat(32)), testBootKey(1), testBootKey(2)];
 const checkpoint: Checkpoint = {
-  beginning: genesisOf(
-    rosterOfBoots(genesis.map((key, slot) => ({ ...bootOf(slot), bootKey: key }))),
+  beginning: hashGenesis(
+    makeRoster(genesis.map((key, slot) => ({ ...makeBoot(slot), bootKey: key }))),
   ),
   index: 40,
   logRoot: hash("a1".repeat(32)),
@@ -31,51 +31,53 @@ beforeAll(async () => {
 });
 afterAll(() => world.stop());
 
-function chainOf(node: number): ClusterChain {
+function nodeChain(node: number): ClusterChain {
   const chain = chains[node];
   if (chain === undefined) throw new Error(`there is no node ${node}`);
   return chain;
 }
 
-function walletOf(node: number): MemberId {
+function walletAddress(node: number): MemberId {
   return world.enclaves[node]?.wallet.address ?? expect.unreachable(`there is no node ${node}`);
 }
 
-async function signed(node: number, what: Checkpoint) {
-  const { members, pending } = await chainOf(0).read();
-  const listed = [...members, ...pending].find(({ id }) => id === walletOf(node));
+async function signCheckpoint(node: number, toSign: Checkpoint) {
+  const { members, pending } = await nodeChain(0).read();
+  const listed = [...members, ...pending].find(({ id }) => id === walletAddress(node));
   const wallet = world.enclaves[node]?.wallet;
   if (listed === undefined || wallet === undefined) throw new Error(`no node ${node}`);
-  const signature = await createCheckpointSigner(chainOf(0), wallet)(what);
-  return { slot: listed.slot, checkpoint: what, signature };
+  const signature = await createCheckpointSigner(nodeChain(0), wallet)(toSign);
+  return { slot: listed.slot, checkpoint: toSign, signature };
 }
 
 test("a node reads the contract's version", () => {
-  expect(chainOf(0).contractVersion).toBe(createdBy.contractVersion);
+  expect(nodeChain(0).contractVersion).toBe(createdBy.contractVersion);
 });
 
 test("a node that restarts during the genesis registers its new boot in place of the old", async () => {
   const restarted = bootKey("cc".repeat(32));
-  await chainOf(0).reregister(restarted, quoteHash);
+  await nodeChain(0).reregister(restarted, quoteHash);
 
-  expect(await chainOf(0).standing()).toMatchObject({ bootKey: restarted, waiting: true });
-  expect((await chainOf(0).read()).view.roster.members).toEqual([
-    { slot: 0, id: walletOf(0), bootKey: restarted },
+  expect(await nodeChain(0).standing()).toMatchObject({ bootKey: restarted, waiting: true });
+  expect((await nodeChain(0).read()).view.roster.members).toEqual([
+    { slot: 0, id: walletAddress(0), bootKey: restarted },
   ]);
 });
 
 test("nothing is anchored before the first mandate", async () => {
-  const certificate = { checkpoint, signatures: [await signed(0, checkpoint)] };
-  expect(await faultOf(chainOf(0).anchor(certificate))).toMatchObject({ error: "NotStarted()" });
+  const certificate = { checkpoint, signatures: [await signCheckpoint(0, checkpoint)] };
+  expect(await catchFault(nodeChain(0).anchor(certificate))).toMatchObject({
+    error: "NotStarted()",
+  });
 });
 
 test("a member cannot replace its boot by registering again", async () => {
   await world.register(1);
   await world.register(2);
-  const { view } = await chainOf(0).read();
-  expect(view).toMatchObject({ mandate: 1, leader: walletOf(0) });
+  const { view } = await nodeChain(0).read();
+  expect(view).toMatchObject({ mandate: 1, leader: walletAddress(0) });
 
-  expect(await faultOf(chainOf(0).reregister(bootKeyOf(0), quoteHash))).toEqual({
+  expect(await catchFault(nodeChain(0).reregister(testBootKey(0), quoteHash))).toEqual({
     code: "chain.reverted",
     call: "reregister",
     error: "AlreadyActive(0)",
@@ -85,116 +87,134 @@ test("a member cannot replace its boot by registering again", async () => {
 test("a pending node's standing is waiting, and it may register a new boot", async () => {
   await world.register(3);
   const restarted = bootKey("dd".repeat(32));
-  await chainOf(3).reregister(restarted, quoteHash);
+  await nodeChain(3).reregister(restarted, quoteHash);
 
-  const { view, members, pending } = await chainOf(0).read();
-  expect(view.pending).toEqual([{ slot: 3, id: walletOf(3), bootKey: restarted }]);
+  const { view, members, pending } = await nodeChain(0).read();
+  expect(view.pending).toEqual([{ slot: 3, id: walletAddress(3), bootKey: restarted }]);
   expect(pending).toHaveLength(1);
   expect(view.roster.members).toHaveLength(members.length);
-  expect(await chainOf(3).standing()).toMatchObject({ bootKey: restarted, waiting: true });
+  expect(await nodeChain(3).standing()).toMatchObject({ bootKey: restarted, waiting: true });
 });
 
 test("admitting a member starts a new mandate with the same leader and one more member", async () => {
   const change = { mandate: mandate(1), slot: 3, bootKey: bootKey("dd".repeat(32)) };
-  expect(await faultOf(chainOf(1).admit(change))).toMatchObject({
+  expect(await catchFault(nodeChain(1).admit(change))).toMatchObject({
     error: expect.stringMatching(/^NotLeader\(0x/),
   });
-  const replaced = { ...change, bootKey: bootKeyOf(3) };
-  expect(await faultOf(chainOf(0).admit(replaced))).toMatchObject({ error: "NotPending(3)" });
-  await chainOf(0).admit(change);
+  const replaced = { ...change, bootKey: testBootKey(3) };
+  expect(await catchFault(nodeChain(0).admit(replaced))).toMatchObject({ error: "NotPending(3)" });
+  await nodeChain(0).admit(change);
 
-  const { view } = await chainOf(0).read();
-  expect(view).toMatchObject({ mandate: 2, leader: walletOf(0), pending: [] });
+  const { view } = await nodeChain(0).read();
+  expect(view).toMatchObject({ mandate: 2, leader: walletAddress(0), pending: [] });
   expect(view.roster.members.map(({ slot }) => slot)).toEqual([0, 1, 2, 3]);
-  expect(await chainOf(3).standing()).toMatchObject({ kind: "registered", waiting: false });
+  expect(await nodeChain(3).standing()).toMatchObject({ kind: "registered", waiting: false });
 });
 
 test("a quorum's checkpoint signatures make an anchor, and the view shows it", async () => {
-  const two = [await signed(2, checkpoint), await signed(0, checkpoint)];
-  expect(await faultOf(chainOf(0).anchor({ checkpoint, signatures: two }))).toMatchObject({
+  const two = [await signCheckpoint(2, checkpoint), await signCheckpoint(0, checkpoint)];
+  expect(await catchFault(nodeChain(0).anchor({ checkpoint, signatures: two }))).toMatchObject({
     error: "QuorumNotReached(2, 3)",
   });
 
-  await chainOf(0).anchor({ checkpoint, signatures: [...two, await signed(3, checkpoint)] });
+  await nodeChain(0).anchor({
+    checkpoint,
+    signatures: [...two, await signCheckpoint(3, checkpoint)],
+  });
   const { beginning, index, logRoot } = checkpoint;
-  expect((await chainOf(1).read()).view.anchor).toEqual({ beginning, index, logRoot });
+  expect((await nodeChain(1).read()).view.anchor).toEqual({ beginning, index, logRoot });
 });
 
 test("an anchor is never replaced by an older one", async () => {
   const older = { ...checkpoint, index: 39 };
-  const signatures = await Promise.all([0, 1, 2].map((node) => signed(node, older)));
-  expect(await faultOf(chainOf(0).anchor({ checkpoint: older, signatures }))).toMatchObject({
+  const signatures = await Promise.all([0, 1, 2].map((node) => signCheckpoint(node, older)));
+  expect(await catchFault(nodeChain(0).anchor({ checkpoint: older, signatures }))).toMatchObject({
     error: "AnchorNotNewer(39, 40)",
   });
 });
 
 test("a member that asks to leave is departing until the leader removes it", async () => {
-  await world.membership.leave(walletOf(2));
-  const { view } = await chainOf(0).read();
-  expect(view).toMatchObject({ mandate: 2, departing: [walletOf(2)] });
+  await world.membership.leave(walletAddress(2));
+  const { view } = await nodeChain(0).read();
+  expect(view).toMatchObject({ mandate: 2, departing: [walletAddress(2)] });
   expect(view.roster.members).toHaveLength(4);
 
-  await chainOf(0).remove({ mandate: view.mandate, slot: 2 });
-  const after = await chainOf(0).read();
-  expect(after.view).toMatchObject({ mandate: 3, leader: walletOf(0), departing: [] });
+  await nodeChain(0).remove({ mandate: view.mandate, slot: 2 });
+  const after = await nodeChain(0).read();
+  expect(after.view).toMatchObject({ mandate: 3, leader: walletAddress(0), departing: [] });
   expect(after.view.roster.members.map(({ slot }) => slot)).toEqual([0, 1, 3]);
 });
 
 test("a removed member may register again, and is then pending", async () => {
-  expect(await chainOf(2).standing()).toEqual({ kind: "token", tokenId: 3n });
+  expect(await nodeChain(2).standing()).toEqual({ kind: "token", tokenId: 3n });
   await world.register(2);
-  const { view } = await chainOf(0).read();
-  expect(await chainOf(2).standing()).toMatchObject({ kind: "registered", waiting: true });
-  expect(view.pending.map(({ id }) => id)).toEqual([walletOf(2)]);
+  const { view } = await nodeChain(0).read();
+  expect(await nodeChain(2).standing()).toMatchObject({ kind: "registered", waiting: true });
+  expect(view.pending.map(({ id }) => id)).toEqual([walletAddress(2)]);
 });
 
 test("a pending node that leaves is removed at once", async () => {
-  await world.membership.leave(walletOf(2));
-  expect((await chainOf(0).read()).view).toMatchObject({ mandate: 3, pending: [], departing: [] });
-  expect(await chainOf(2).standing()).toEqual({ kind: "token", tokenId: 3n });
+  await world.membership.leave(walletAddress(2));
+  expect((await nodeChain(0).read()).view).toMatchObject({
+    mandate: 3,
+    pending: [],
+    departing: [],
+  });
+  expect(await nodeChain(2).standing()).toEqual({ kind: "token", tokenId: 3n });
 });
 
 test("a member that did not ask to leave is removed by a quorum's signatures", async () => {
-  const { view } = await chainOf(0).read();
+  const { view } = await nodeChain(0).read();
   const change = { mandate: view.mandate, slot: 1 };
   const deadline = Math.floor(Date.now() / 1_000) + 3_600;
-  const vote = { kind: "removal", mandate: view.mandate, member: walletOf(1), deadline } as const;
-  expect(await faultOf(chainOf(0).remove(change))).toMatchObject({ error: "NotLeaving(1)" });
+  const vote = {
+    kind: "removal",
+    mandate: view.mandate,
+    member: walletAddress(1),
+    deadline,
+  } as const;
+  expect(await catchFault(nodeChain(0).remove(change))).toMatchObject({ error: "NotLeaving(1)" });
   const signatures = [0, 3].map(async (node) => {
     const wallet = world.enclaves[node]?.wallet ?? expect.unreachable(`there is no node ${node}`);
-    const sign = createVoteSigner(chainOf(0), wallet);
+    const sign = createVoteSigner(nodeChain(0), wallet);
     return { slot: node, signature: await sign(vote) };
   });
-  await chainOf(0).submitRemoval({
+  await nodeChain(0).submitRemoval({
     ...change,
     deadline,
     signatures: await Promise.all(signatures),
   });
-  expect((await chainOf(0).read()).view).toMatchObject({ mandate: 3, departing: [walletOf(1)] });
+  expect((await nodeChain(0).read()).view).toMatchObject({
+    mandate: 3,
+    departing: [walletAddress(1)],
+  });
 });
 
 test("pending nodes are listed in order of their slots", async () => {
   await world.register(4);
   await world.register(2);
-  const { view } = await chainOf(0).read();
+  const { view } = await nodeChain(0).read();
   const slots = view.pending.map(({ slot }) => slot);
   expect(slots).toEqual(slots.toSorted((a, b) => a - b));
   expect(view.pending).toHaveLength(2);
 });
 
 test("a member that signed two roots for one index is revoked when anybody reports both", async () => {
-  const one = await signed(3, checkpoint);
-  const sameRoot = await signed(3, { ...checkpoint, stateHash: hash("b3".repeat(32)) });
-  const foreign = await signed(1, { ...checkpoint, logRoot: hash("a2".repeat(32)) });
-  expect(await faultOf(chainOf(1).reportEquivocation([one, sameRoot]))).toMatchObject({
+  const one = await signCheckpoint(3, checkpoint);
+  const sameRoot = await signCheckpoint(3, { ...checkpoint, stateHash: hash("b3".repeat(32)) });
+  const foreign = await signCheckpoint(1, { ...checkpoint, logRoot: hash("a2".repeat(32)) });
+  expect(await catchFault(nodeChain(1).reportEquivocation([one, sameRoot]))).toMatchObject({
     error: "NotEquivocation()",
   });
-  expect(await faultOf(chainOf(1).reportEquivocation([one, foreign]))).toMatchObject({
+  expect(await catchFault(nodeChain(1).reportEquivocation([one, foreign]))).toMatchObject({
     error: expect.stringMatching(/^SignersDiffer\(0x/),
   });
-  expect((await chainOf(0).read()).view.revoked).toEqual([]);
+  expect((await nodeChain(0).read()).view.revoked).toEqual([]);
 
-  const other = await signed(3, { ...checkpoint, logRoot: hash("a2".repeat(32)) });
-  await chainOf(1).reportEquivocation([one, other]);
-  expect((await chainOf(0).read()).view).toMatchObject({ mandate: 3, revoked: [walletOf(3)] });
+  const other = await signCheckpoint(3, { ...checkpoint, logRoot: hash("a2".repeat(32)) });
+  await nodeChain(1).reportEquivocation([one, other]);
+  expect((await nodeChain(0).read()).view).toMatchObject({
+    mandate: 3,
+    revoked: [walletAddress(3)],
+  });
 });

@@ -1,4 +1,7 @@
-/** Clusters keep their contract when their nodes are updated. So all that members do works with a released one too. */
+/**
+ * Clusters keep their contract when their nodes are updated, so every membership operation must also work with a
+ * released contract.
+ */
 import { vi } from "vitest";
 
 vi.mock("./createdBy.ts", () => ({ createdBy: { release: "e48c7c7e", contractVersion: 1 } }));

@@ -17,7 +17,7 @@ export type World = {
   readonly enclaves: readonly Enclave[];
   /** The chain as this node sees it. */
   chain(node: number, changes?: Partial<ChainOptions>): Promise<ClusterChain>;
-  /** Registers the node under `bootKeyOf(node)`. */
+  /** Registers the node with `testBootKey(node)`. */
   register(node: number): Promise<ClusterChain>;
   stop(): Promise<void>;
 };
@@ -45,7 +45,7 @@ export async function startWorld(
   await membership.admit(enclaves.slice(0, tokens).map(({ wallet }) => wallet.address));
 
   async function chain(node: number, changes: Partial<ChainOptions> = {}): Promise<ClusterChain> {
-    const { wallet, keyProof } = enclaveOf(node);
+    const { wallet, keyProof } = getEnclave(node);
     return await openChain({
       rpcUrls: [anvil.url],
       rpcQuorum: 1,
@@ -61,7 +61,7 @@ export async function startWorld(
     });
   }
 
-  function enclaveOf(node: number): Enclave {
+  function getEnclave(node: number): Enclave {
     const enclave = enclaves[node];
     if (enclave === undefined) throw new Error(`there is no node ${node}`);
     return enclave;
@@ -74,8 +74,8 @@ export async function startWorld(
     chain,
     async register(node) {
       const own = await chain(node);
-      const { instanceId } = enclaveOf(node);
-      await own.register(BigInt(node + 1), registrationOf(node, instanceId));
+      const { instanceId } = getEnclave(node);
+      await own.register(BigInt(node + 1), testRegistration(node, instanceId));
       return own;
     },
     async stop() {
@@ -84,24 +84,27 @@ export async function startWorld(
   };
 }
 
-type Mined = { readonly blockNumber: string; readonly maxPriorityFeePerGas: string };
+type MinedTransaction = { readonly blockNumber: string; readonly maxPriorityFeePerGas: string };
 
 /**
  * The node's last transaction, which need not be in the newest block. A node sends it to all its endpoints at once. If
  * they lead to one anvil, that sometimes accepts a copy while it mines the first, and then mines an empty block.
  */
-export function lastTransaction({ anvil }: World, { funds }: ClusterChain): Promise<Mined> {
-  return anvil.rpc<Mined>("eth_getTransactionByHash", [funds.recent()[0]?.hash]);
+export function lastTransaction(
+  { anvil }: World,
+  { funds }: ClusterChain,
+): Promise<MinedTransaction> {
+  return anvil.rpc<MinedTransaction>("eth_getTransactionByHash", [funds.recent()[0]?.hash]);
 }
 
-export function bootKeyOf(node: number): BootKey {
+export function testBootKey(node: number): BootKey {
   return bootKey(`${node + 1}`.padStart(64, "b"));
 }
 
-export function registrationOf(node: number, instanceId: string): Registration {
+export function testRegistration(node: number, instanceId: string): Registration {
   return {
     instanceId,
-    bootKey: bootKeyOf(node),
+    bootKey: testBootKey(node),
     quoteHash: `0x${"9a".repeat(32)}`,
     endpoint: `http://127.0.0.1:${8081 + node}`,
     peerEndpoint: `127.0.0.1:${9081 + node}`,

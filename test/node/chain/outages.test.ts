@@ -4,13 +4,13 @@ import { watchChain } from "../../../node/src/chain/contract/watch.ts";
 import { mandate } from "../../../node/src/consensus/state/ids.ts";
 import type { ChainView } from "../../../node/src/runtime/ports.ts";
 import { startAnvil } from "../../support/anvil.ts";
-import { faultOf } from "../../support/faults.ts";
+import { catchFault } from "../../support/faults.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { freePort } from "../../support/processes.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import type { Tamper } from "../../support/rpcProxy.ts";
-import { proxyOf, worldOf } from "./confirming.ts";
-import { bootKeyOf, type World } from "./nodes.ts";
+import { startTestProxy, startTestWorld } from "./confirming.ts";
+import { testBootKey, type World } from "./nodes.ts";
 
 const quoteHash = `0x${"9a".repeat(32)}`;
 
@@ -36,7 +36,7 @@ function watch(chain: Parameters<typeof watchChain>[0]["chain"], pollMs: number)
 test("a watcher sees the contract's changes, and survives an outage of the chain", async () => {
   const folder = temporaryFolder();
   const stateFile = join(folder, "state.json");
-  const world = await worldOf({ nodes: 1, genesisSize: 1 }, { stateFile });
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 }, { stateFile });
   const { views, faults } = watch(await world.chain(0), 20);
   await eventually(() => views.at(-1)?.view.mandate).toBe(0);
   const own = await world.register(0);
@@ -45,7 +45,7 @@ test("a watcher sees the contract's changes, and survives an outage of the chain
   await world.anvil.stop();
   await eventually(() => faults.length).toBeGreaterThan(1);
   expect(new Set(faults)).toEqual(new Set(["chain.unreachable"]));
-  expect(await faultOf(own.announceBoot(bootKeyOf(0), quoteHash))).toMatchObject({
+  expect(await catchFault(own.announceBoot(testBootKey(0), quoteHash))).toMatchObject({
     code: "chain.unreachable",
   });
 
@@ -54,12 +54,12 @@ test("a watcher sees the contract's changes, and survives an outage of the chain
   onTestFinished(() => again.stop("SIGKILL"));
   await eventually(() => views.length).toBeGreaterThan(seen);
   expect(views.at(-1)?.view.mandate).toBe(1);
-  await own.announceBoot(bootKeyOf(0), quoteHash);
+  await own.announceBoot(testBootKey(0), quoteHash);
 });
 
 test("an idle chain costs one call a poll, and gives the same view again", async () => {
-  const world = await worldOf({ nodes: 1, genesisSize: 1 });
-  const proxy = await proxyOf(world);
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
+  const proxy = await startTestProxy(world);
   const chain = await world.chain(0, { rpcUrls: [proxy.url] });
   await chain.read();
   await eventually(chain.funds.balance).not.toBeNull();
@@ -73,7 +73,7 @@ test("an idle chain costs one call a poll, and gives the same view again", async
 });
 
 test("a refresh reads at once, however long the polls are apart", async () => {
-  const world = await worldOf({ nodes: 1, genesisSize: 1 });
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   const { views, watched } = watch(await world.chain(0), 3_600_000);
   await eventually(() => views.length).toBe(1);
   await world.register(0);
@@ -91,7 +91,7 @@ test("a refresh during a read causes another read, because the first may have st
         : Promise.resolve(view),
   };
   const { views, watched } = watch(chain, 3_600_000);
-  const world = await worldOf({ nodes: 1, genesisSize: 1 });
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   const view = await (await world.chain(0)).read();
 
   watched.refresh();
@@ -103,12 +103,12 @@ test("a refresh during a read causes another read, because the first may have st
 });
 
 test("4.2 endless refreshes cost no more than polling, and a change is still seen at once", async () => {
-  const world = await worldOf({ nodes: 1, genesisSize: 1 });
-  const shown = await (await world.chain(0)).read();
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
+  const initialView = await (await world.chain(0)).read();
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const stop = new AbortController();
-  let view = shown;
+  let view = initialView;
   let reads = 0;
   const watched = watchChain({
     chain: {
@@ -124,22 +124,22 @@ test("4.2 endless refreshes cost no more than polling, and a change is still see
     onError: () => expect.unreachable(),
     signal: stop.signal,
   });
-  const readsIn = async (ms: number) => {
+  const countReadsDuring = async (ms: number) => {
     const before = reads;
     await vi.advanceTimersByTimeAsync(ms);
     return reads - before;
   };
-  await readsIn(1_000);
-  expect(await readsIn(10_000)).toBe(20);
-  view = { ...shown, view: { ...shown.view, mandate: mandate(7) } };
-  expect(await readsIn(1_000)).toBeGreaterThan(3);
-  expect(await readsIn(10_000)).toBe(20);
+  await countReadsDuring(1_000);
+  expect(await countReadsDuring(10_000)).toBe(20);
+  view = { ...initialView, view: { ...initialView.view, mandate: mandate(7) } };
+  expect(await countReadsDuring(1_000)).toBeGreaterThan(3);
+  expect(await countReadsDuring(10_000)).toBe(20);
   stop.abort();
   await watched.ended;
 });
 
 test("a reorganisation that reverts a registration is detected, even at the same height", async () => {
-  const world = await worldOf({ nodes: 2, genesisSize: 2 });
+  const world = await startTestWorld({ nodes: 2, genesisSize: 2 });
   const own = await world.register(0);
   await world.register(1);
   const before = await own.read();
@@ -155,67 +155,67 @@ test("a reorganisation that reverts a registration is detected, even at the same
 });
 
 test("a transaction resolves with its block on a chain with a fixed block time", async () => {
-  const world = await worldOf({ nodes: 1, genesisSize: 1 }, { blockTime: 1 });
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 }, { blockTime: 1 });
   const own = await world.register(0);
   expect((await own.read()).view.mandate).toBe(1);
-  const both = [1, 2].map(() => own.announceBoot(bootKeyOf(0), quoteHash));
+  const both = [1, 2].map(() => own.announceBoot(testBootKey(0), quoteHash));
   await expect(Promise.all(both)).resolves.toHaveLength(2);
 });
 
 test("a transaction that is not mined in time fails with chain.notMined, and the next call replaces it", async () => {
-  const world = await worldOf({ nodes: 1, genesisSize: 1 }, { blockTime: 3_600 });
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 }, { blockTime: 3_600 });
   const patient = await world.chain(0);
   const { wallet, instanceId } = world.enclaves[0] ?? unreachable();
   const registering = patient.register(1n, {
     instanceId,
-    bootKey: bootKeyOf(0),
+    bootKey: testBootKey(0),
     quoteHash,
     endpoint: "http://127.0.0.1:8081",
     peerEndpoint: "127.0.0.1:9081",
   });
-  await transactionsInPool(world, 1);
+  await waitForPoolSize(world, 1);
   await world.anvil.rpc("evm_mine");
   await registering;
 
   const hasty = await world.chain(0, { minedTimeoutMs: 50 });
-  const late = hasty.announceBoot(bootKeyOf(0), quoteHash);
-  expect(await faultOf(late)).toMatchObject({ code: "chain.notMined", call: "announceBoot" });
-  await faultOf(hasty.announceBoot(bootKeyOf(0), `0x${"9b".repeat(32)}`));
-  await transactionsInPool(world, 1);
+  const late = hasty.announceBoot(testBootKey(0), quoteHash);
+  expect(await catchFault(late)).toMatchObject({ code: "chain.notMined", call: "announceBoot" });
+  await catchFault(hasty.announceBoot(testBootKey(0), `0x${"9b".repeat(32)}`));
+  await waitForPoolSize(world, 1);
   await world.anvil.rpc("evm_mine");
   expect(await world.anvil.rpc("eth_getTransactionCount", [wallet.address, "latest"])).toBe("0x2");
-  await transactionsInPool(world, 0);
+  await waitForPoolSize(world, 0);
 });
 
 test("a nonce is not used twice when the endpoint has not seen a transaction", async () => {
-  const world = await worldOf({ nodes: 1, genesisSize: 1 });
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   await world.register(0);
-  const proxy = await proxyOf(world);
+  const proxy = await startTestProxy(world);
   const counted = await world.anvil.rpc("eth_getTransactionCount", [
     world.enclaves[0]?.wallet.address,
     "latest",
   ]);
-  proxy.tamper(async ({ method }, answer) =>
-    method === "eth_getTransactionCount" ? JSON.stringify({ result: counted }) : await answer(),
+  proxy.tamper(async ({ method }, forward) =>
+    method === "eth_getTransactionCount" ? JSON.stringify({ result: counted }) : await forward(),
   );
   const own = await world.chain(0, { rpcUrls: [proxy.url] });
   await world.anvil.rpc("evm_setAutomine", [false]);
 
-  const both = [1, 2].map(() => own.announceBoot(bootKeyOf(0), quoteHash));
-  await transactionsInPool(world, 2);
+  const both = [1, 2].map(() => own.announceBoot(testBootKey(0), quoteHash));
+  await waitForPoolSize(world, 2);
   await world.anvil.rpc("evm_mine");
   await expect(Promise.all(both)).resolves.toHaveLength(2);
 });
 
 test("a transaction that reverts after its simulation succeeded fails with the contract's reason", async () => {
-  const world = await worldOf({ nodes: 2, genesisSize: 2 });
+  const world = await startTestWorld({ nodes: 2, genesisSize: 2 });
   await world.register(0);
   await world.register(1);
-  const proxy = await proxyOf(world);
+  const proxy = await startTestProxy(world);
   const { promise: released, resolve: release } = Promise.withResolvers<void>();
-  proxy.tamper(async ({ method }, answer) => {
+  proxy.tamper(async ({ method }, forward) => {
     if (method === "eth_sendRawTransaction") await released;
-    return await answer();
+    return await forward();
   });
   const { view, members } = await (await world.chain(0)).read();
   const leader = world.enclaves.findIndex(({ wallet }) => wallet.address === view.leader);
@@ -223,7 +223,7 @@ test("a transaction that reverts after its simulation succeeded fails with the c
   const other = members.find(({ id }) => id !== view.leader) ?? unreachable();
   const change = { mandate: view.mandate, successorSlot: other.slot };
 
-  const vote = faultOf(slow.castVote({ ...change, noConfidence: true }));
+  const vote = catchFault(slow.castVote({ ...change, noConfidence: true }));
   await eventually(() => proxy.calls.at(-1)?.method).toBe("eth_sendRawTransaction");
   await (await world.chain(leader)).handOver(change);
   release();
@@ -235,9 +235,9 @@ test("a transaction that reverts after its simulation succeeded fails with the c
 });
 
 test("a starting node waits for the chain, and logs that it does", async () => {
-  const world = await worldOf({ nodes: 1, genesisSize: 1 });
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   const port = await freePort();
-  const waited: string[] = [];
+  const waitReasons: string[] = [];
   const { log, lines } = recordingLog();
   const stop = new AbortController();
   const opening = world.chain(0, {
@@ -245,51 +245,51 @@ test("a starting node waits for the chain, and logs that it does", async () => {
     log,
     signal: stop.signal,
     onWaiting(reason) {
-      waited.push(reason);
-      if (waited.length === 2) stop.abort(new Error("seen enough"));
+      waitReasons.push(reason);
+      if (waitReasons.length === 2) stop.abort(new Error("seen enough"));
     },
   });
 
   await expect(opening).rejects.toThrow("seen enough");
-  expect(waited[0]).toContain("ECONNREFUSED");
+  expect(waitReasons[0]).toContain("ECONNREFUSED");
   expect(lines.filter(({ level }) => level === "warn")).toHaveLength(1);
-  expect(JSON.stringify([waited, lines])).not.toMatch(/secret|v3/);
+  expect(JSON.stringify([waitReasons, lines])).not.toMatch(/secret|v3/);
 });
 
 test("a node waits for an endpoint that does not know the contract yet, and reports the reason", async () => {
-  const world = await worldOf({ nodes: 1, genesisSize: 1 });
-  const proxy = await proxyOf(world);
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
+  const proxy = await startTestProxy(world);
   const nothing = JSON.stringify({ jsonrpc: "2.0", id: 1, result: "0x" });
-  const behind: Tamper = async ({ method }, answer) =>
-    method === "eth_getCode" ? nothing : await answer();
+  const behind: Tamper = async ({ method }, forward) =>
+    method === "eth_getCode" ? nothing : await forward();
   proxy.tamper(behind);
-  const waited: string[] = [];
+  const waitReasons: string[] = [];
   const chain = await world.chain(0, {
     rpcUrls: [proxy.url],
     onWaiting(reason) {
-      waited.push(reason);
-      if (waited.length === 2) proxy.tamper((_, answer) => answer());
+      waitReasons.push(reason);
+      if (waitReasons.length === 2) proxy.tamper((_, forward) => forward());
     },
   });
-  expect(waited).toHaveLength(2);
-  expect(waited[0]).toMatch(
+  expect(waitReasons).toHaveLength(2);
+  expect(waitReasons[0]).toMatch(
     /^the chain cannot be reached: rpc 1 \(.*\) has no code at 0x[0-9a-f]{40} on chain 31337: it is behind/,
   );
   expect((await chain.read()).view.mandate).toBe(0);
 });
 
 test("another contract at the address fails the start with chain.wrongContract", async () => {
-  const world = await worldOf({ nodes: 1, genesisSize: 1 });
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   const revertsAlways = "0x5f5ffd";
   const contract = `0x${"34".repeat(20)}`;
   await world.anvil.rpc("anvil_setCode", [contract, revertsAlways]);
-  expect(await faultOf(world.chain(0, { contract }))).toMatchObject({
+  expect(await catchFault(world.chain(0, { contract }))).toMatchObject({
     code: "chain.wrongContract",
     reason: expect.stringMatching(/^on chain 31337, it refuses mandate\(\)/),
   });
 });
 
-async function transactionsInPool(world: World, expected: number): Promise<void> {
+async function waitForPoolSize(world: World, expected: number): Promise<void> {
   await eventually(async () =>
     Number((await world.anvil.rpc<{ pending: string }>("txpool_status")).pending),
   ).toBe(expected);
@@ -305,18 +305,20 @@ function unreachable(): never {
 }
 
 test("an endpoint that returns out-of-range numbers is unreachable, and its long messages are truncated", async () => {
-  const world = await worldOf({ nodes: 1, genesisSize: 1 });
+  const world = await startTestWorld({ nodes: 1, genesisSize: 1 });
   await world.register(0);
-  const proxy = await proxyOf(world);
+  const proxy = await startTestProxy(world);
   const chain = await world.chain(0, { rpcUrls: [proxy.url] });
-  const announce = () => chain.announceBoot(bootKeyOf(0), quoteHash);
+  const announce = () => chain.announceBoot(testBootKey(0), quoteHash);
 
-  const asked = ["eth_maxPriorityFeePerGas", "eth_getTransactionCount", "eth_estimateGas"];
-  for (const method of asked) {
+  const feeMethods = ["eth_maxPriorityFeePerGas", "eth_getTransactionCount", "eth_estimateGas"];
+  for (const method of feeMethods) {
     for (const digits of [25, 64, 300]) {
-      const answer = JSON.stringify({ jsonrpc: "2.0", id: 1, result: `0x${"f".repeat(digits)}` });
-      proxy.tamper(async (call, truth) => (call.method === method ? answer : await truth()));
-      expect(await faultOf(announce())).toEqual({
+      const forward = JSON.stringify({ jsonrpc: "2.0", id: 1, result: `0x${"f".repeat(digits)}` });
+      proxy.tamper(async (call, forwardCall) =>
+        call.method === method ? forward : await forwardCall(),
+      );
+      expect(await catchFault(announce())).toEqual({
         code: "chain.unreachable",
         reason: `the answer to ${method} cannot be read`,
       });
@@ -324,7 +326,7 @@ test("an endpoint that returns out-of-range numbers is unreachable, and its long
   }
   const error = { code: 3, message: "m".repeat(100_000), data: `0x${"ab".repeat(50_000)}` };
   proxy.tamper(async () => JSON.stringify({ jsonrpc: "2.0", id: 1, error }));
-  expect(JSON.stringify(await faultOf(announce())).length).toBeLessThan(1_000);
-  proxy.tamper((_, truth) => truth());
+  expect(JSON.stringify(await catchFault(announce())).length).toBeLessThan(1_000);
+  proxy.tamper((_, forwardCall) => forwardCall());
   await announce();
 });

@@ -1,11 +1,11 @@
 import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { faultOf } from "../../support/faults.ts";
+import { catchFault } from "../../support/faults.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../support/rpcProxy.ts";
-import { bootKeyOf, lastTransaction, startWorld, type World } from "./nodes.ts";
+import { lastTransaction, startWorld, testBootKey, type World } from "./nodes.ts";
 
 const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
 const clusterSelector = AbiFunction.getSelector(clusterFunction);
@@ -24,14 +24,14 @@ afterAll(async () => {
   await Promise.all([...proxies.map((proxy) => proxy.stop()), world.stop()]);
 });
 beforeEach(() => {
-  for (const proxy of proxies) proxy.tamper((_, answer) => answer());
+  for (const proxy of proxies) proxy.tamper((_, forward) => forward());
 });
 
-/** Forges what `cluster()` returns. Everything else is true. */
+/** Forges the result of `cluster()`. All other calls are forwarded. */
 const forgesMandate =
   (mandate: bigint): Tamper =>
-  async (call, answer) => {
-    const text = await answer();
+  async (call, forward) => {
+    const text = await forward();
     const [request] = call.params as readonly { readonly data?: string }[];
     if (call.method !== "eth_call" || request?.data !== clusterSelector) return text;
     const parsed = JSON.parse(text) as { result: `0x${string}` };
@@ -39,20 +39,20 @@ const forgesMandate =
     const result = AbiFunction.encodeResult(clusterFunction, { ...cluster, mandate });
     return JSON.stringify({ ...parsed, result });
   };
-const forgesAnchor: Tamper = async (call, answer) => {
+const forgesAnchor: Tamper = async (call, forward) => {
   const [request] = call.params as readonly { readonly data?: string }[];
-  if (call.method !== "eth_call" || request?.data !== anchorSelector) return await answer();
+  if (call.method !== "eth_call" || request?.data !== anchorSelector) return await forward();
   const word = `0x${"ab".repeat(32)}` as const;
   const anchor = { beginning: word, index: 9n, blockNumber: 1n, logRoot: word, stateHash: word };
   return JSON.stringify({ result: AbiFunction.encodeResult(anchorFunction, anchor) });
 };
-const goesAway: Tamper = () => Promise.reject(new Error("away"));
-const neverAnswers: Tamper = async () => null;
+const isUnreachable: Tamper = () => Promise.reject(new Error("away"));
+const neverResponds: Tamper = async () => null;
 
-function tamper(position: number, how: Tamper): void {
+function tamper(position: number, behaviour: Tamper): void {
   const proxy = proxies[position];
   if (proxy === undefined) throw new Error(`there is no endpoint ${position}`);
-  proxy.tamper(how);
+  proxy.tamper(behaviour);
 }
 
 async function open(rpcQuorum: number, callTimeoutMs = patienceMs) {
@@ -64,11 +64,11 @@ async function open(rpcQuorum: number, callTimeoutMs = patienceMs) {
 }
 
 test("with a quorum of one, a node starts, reads and writes through any working endpoint", async () => {
-  tamper(0, goesAway);
-  tamper(1, neverAnswers);
+  tamper(0, isUnreachable);
+  tamper(1, neverResponds);
   const { chain } = await open(1, 2_000);
   expect((await chain.read()).view.mandate).toBe(1);
-  await chain.announceBoot(bootKeyOf(0), `0x${"9a".repeat(32)}`);
+  await chain.announceBoot(testBootKey(0), `0x${"9a".repeat(32)}`);
 });
 
 // protocol, "Who says what"
@@ -106,7 +106,7 @@ test("a lying endpoint is logged once for each lie, and once when it stops", asy
   await world.anvil.rpc("evm_mine");
   await chain.read();
   await eventually(() => chain.disagreeing()).toEqual([expect.stringMatching(/^rpc 1 \(127/)]);
-  tamper(0, (_, answer) => answer());
+  tamper(0, (_, forward) => forward());
   await world.anvil.rpc("evm_mine");
   await chain.read();
 
@@ -117,11 +117,11 @@ test("a lying endpoint is logged once for each lie, and once when it stops", asy
 
 test("an unreachable endpoint is logged once while others respond", async () => {
   const { chain, lines } = await open(2);
-  tamper(2, goesAway);
+  tamper(2, isUnreachable);
   await chain.read();
   await chain.read();
   await eventually(() => lines.length).toBe(1);
-  tamper(2, (_, answer) => answer());
+  tamper(2, (_, forward) => forward());
   await chain.read();
 
   await eventually(() => lines.map(({ sentence }) => sentence)).toEqual([
@@ -137,18 +137,18 @@ test("a read fails with chain.disputed when too few endpoints agree", async () =
   tamper(0, forgesMandate(98n));
   tamper(1, forgesMandate(99n));
 
-  expect(await faultOf(chain.read())).toEqual({
+  expect(await catchFault(chain.read())).toEqual({
     code: "chain.disputed",
     reason: expect.stringMatching(/^rpc . .*disagree, and fewer than 2 say the same$/),
   });
 });
 
 test("unreachable or silent endpoints neither stop a quorum nor slow it down", async () => {
-  const longerThanThisTestMay = 600_000;
-  const { chain } = await open(1, longerThanThisTestMay);
+  const longerThanTestTimeoutMs = 600_000;
+  const { chain } = await open(1, longerThanTestTimeoutMs);
   await world.anvil.rpc("evm_mine");
-  tamper(0, goesAway);
-  tamper(1, neverAnswers);
+  tamper(0, isUnreachable);
+  tamper(1, neverResponds);
 
   expect((await chain.read()).view.mandate).toBe(1);
 });
@@ -157,16 +157,16 @@ test("an endpoint that lags does not take the node back to an older block", asyn
   const { chain } = await open(1);
   const old = await world.anvil.rpc("eth_getBlockByNumber", ["latest", false]);
   await world.anvil.rpc("evm_mine");
-  tamper(0, goesAway);
+  tamper(0, isUnreachable);
   const newest = await chain.read();
 
   const first = Promise.withResolvers<void>();
-  const answersLater: Tamper = (_, answer) => first.promise.then(answer);
-  tamper(1, answersLater);
-  tamper(2, answersLater);
-  tamper(0, async ({ method }, answer) => {
-    if (method !== "eth_getBlockByNumber") return await answer();
-    setImmediate(first.resolve); // once this answer has left
+  const respondsLater: Tamper = (_, forward) => first.promise.then(forward);
+  tamper(1, respondsLater);
+  tamper(2, respondsLater);
+  tamper(0, async ({ method }, forward) => {
+    if (method !== "eth_getBlockByNumber") return await forward();
+    setImmediate(first.resolve); // once this response has been sent
     return JSON.stringify({ result: old });
   });
   expect((await chain.read()).block).toEqual(newest.block);
@@ -175,10 +175,10 @@ test("an endpoint that lags does not take the node back to an older block", asyn
 test("a read fails with chain.unreachable and each endpoint's reason when too few respond", async () => {
   const { chain } = await open(2, 500);
   await world.anvil.rpc("evm_mine");
-  tamper(0, goesAway);
-  tamper(1, neverAnswers);
+  tamper(0, isUnreachable);
+  tamper(1, neverResponds);
 
-  const fault = (await faultOf(chain.read())) as { code: string; reason: string };
+  const fault = (await catchFault(chain.read())) as { code: string; reason: string };
   expect(fault.code).toBe("chain.unreachable");
   expect(fault.reason).toMatch(/rpc 1 .*socket hang up/);
   expect(fault.reason).toMatch(/rpc 2 .*no answer in 500 ms/);
@@ -186,8 +186,8 @@ test("a read fails with chain.unreachable and each endpoint's reason when too fe
 
 test("a block's hash is accepted when a quorum returns it", async () => {
   const { chain } = await open(2);
-  tamper(2, async (call, answer) => {
-    const text = await answer();
+  tamper(2, async (call, forward) => {
+    const text = await forward();
     return call.method === "eth_getBlockByNumber"
       ? text.replaceAll(/"0x[0-9a-f]{64}"/g, `"0x${"6".repeat(64)}"`)
       : text;
@@ -200,11 +200,11 @@ test("a block's hash is accepted when a quorum returns it", async () => {
 
 test("a transaction succeeds although two of three endpoints are down", async () => {
   const { chain } = await open(1);
-  tamper(0, goesAway);
-  tamper(1, goesAway);
+  tamper(0, isUnreachable);
+  tamper(1, isUnreachable);
   const before = await world.anvil.rpc<string>("eth_blockNumber");
 
-  await chain.announceBoot(bootKeyOf(0), `0x${"1".repeat(64)}`);
+  await chain.announceBoot(testBootKey(0), `0x${"1".repeat(64)}`);
   expect(await world.anvil.rpc<string>("eth_blockNumber")).not.toBe(before);
 });
 
@@ -212,11 +212,11 @@ test("one lying endpoint of three cannot inflate the wallet's fees", async () =>
   const tenThousandGwei = '{"jsonrpc":"2.0","id":1,"result":"0x9184e72a000"}';
   for (const liar of [0, 1, 2]) {
     const { chain } = await open(2);
-    for (const proxy of proxies) proxy.tamper((_, answer) => answer());
-    tamper(liar, async (call, answer) =>
-      call.method === "eth_maxPriorityFeePerGas" ? tenThousandGwei : await answer(),
+    for (const proxy of proxies) proxy.tamper((_, forward) => forward());
+    tamper(liar, async (call, forward) =>
+      call.method === "eth_maxPriorityFeePerGas" ? tenThousandGwei : await forward(),
     );
-    await chain.announceBoot(bootKeyOf(0), `0x${"1".repeat(64)}`);
+    await chain.announceBoot(testBootKey(0), `0x${"1".repeat(64)}`);
     const { maxPriorityFeePerGas } = await lastTransaction(world, chain);
     expect(Number(maxPriorityFeePerGas)).toBeLessThan(100_000_000_000);
   }
@@ -227,10 +227,10 @@ test("responses that are not JSON-RPC make an endpoint unreachable, and do not c
   const garbage = ["", "<html>", "[]", "{}", '{"result":7}', '{"result":{"number":"x"}}', "null"];
   for (const text of garbage) {
     for (const position of [0, 1, 2]) tamper(position, async () => text);
-    expect(await faultOf(chain.read())).toMatchObject({ code: "chain.unreachable" });
-    expect(await faultOf(chain.standing())).toMatchObject({ code: "chain.unreachable" });
-    const announced = chain.announceBoot(bootKeyOf(0), `0x${"1".repeat(64)}`);
-    expect(await faultOf(announced)).toMatchObject({ code: "chain.unreachable" });
+    expect(await catchFault(chain.read())).toMatchObject({ code: "chain.unreachable" });
+    expect(await catchFault(chain.standing())).toMatchObject({ code: "chain.unreachable" });
+    const announced = chain.announceBoot(testBootKey(0), `0x${"1".repeat(64)}`);
+    expect(await catchFault(announced)).toMatchObject({ code: "chain.unreachable" });
   }
 });
 
@@ -238,11 +238,11 @@ test("a member list that cannot be decoded makes an endpoint unreachable", async
   const { chain } = await open(1);
   await world.anvil.rpc("evm_mine");
   for (const position of [0, 1, 2]) {
-    tamper(position, async (call, answer) =>
-      call.method === "eth_call" ? '{"jsonrpc":"2.0","id":1,"result":"0x1234"}' : answer(),
+    tamper(position, async (call, forward) =>
+      call.method === "eth_call" ? '{"jsonrpc":"2.0","id":1,"result":"0x1234"}' : forward(),
     );
   }
-  expect(await faultOf(chain.read())).toEqual({
+  expect(await catchFault(chain.read())).toEqual({
     code: "chain.unreachable",
     reason: expect.stringContaining("the contract's answer cannot be read"),
   });

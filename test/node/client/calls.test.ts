@@ -7,7 +7,7 @@ import {
 } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
 import type { flags } from "../../../node/src/services/flags/index.ts";
-import { a, b, c, json, membersAnswering, problem, silent, unreachable } from "./members.ts";
+import { a, b, c, json, problem, silent, stubMembers, unreachable } from "./members.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -17,14 +17,14 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-type Scripted = ReturnType<typeof membersAnswering>;
-const clientOf = ({ fetch }: Scripted, options: Partial<ClientOptions> = {}) =>
+type StubCluster = ReturnType<typeof stubMembers>;
+const createTestClient = ({ fetch }: StubCluster, options: Partial<ClientOptions> = {}) =>
   createClient({ members: [a], fetch, ...options });
-const counterOf = (scripted: Scripted, options?: Partial<ClientOptions>) =>
-  clientOf(scripted, options).service<typeof counter>();
+const createCounterClient = (scripted: StubCluster, options?: Partial<ClientOptions>) =>
+  createTestClient(scripted, options).service<typeof counter>();
 
 /** The outcome of a call, while the fake clock advances. */
-async function outcomeOf<Result>(call: Promise<Result>): Promise<Result> {
+async function settleWithFakeTimers<Result>(call: Promise<Result>): Promise<Result> {
   const settled = call.then(
     () => undefined,
     () => undefined,
@@ -34,11 +34,15 @@ async function outcomeOf<Result>(call: Promise<Result>): Promise<Result> {
   return call;
 }
 
-const counted = () => json({ value: 1 });
+const counterResponse = () => json({ value: 1 });
 
 test("an interrupted command is sent to the next member with the same idempotency key", async () => {
-  const cluster = membersAnswering({ [a]: [unreachable], [b]: [counted], [c]: [counted] });
-  const client = counterOf(cluster, { members: [a, b] });
+  const cluster = stubMembers({
+    [a]: [unreachable],
+    [b]: [counterResponse],
+    [c]: [counterResponse],
+  });
+  const client = createCounterClient(cluster, { members: [a, b] });
   expect(await client.call("POST /increment")).toEqual({ value: 1 });
   expect(cluster.order()).toEqual([a, b]);
   const [first, second] = cluster.asked;
@@ -47,8 +51,8 @@ test("an interrupted command is sent to the next member with the same idempotenc
 });
 
 test("each command gets its own idempotency key, unless the caller supplies one", async () => {
-  const cluster = membersAnswering({ [a]: [counted] });
-  const client = counterOf(cluster);
+  const cluster = stubMembers({ [a]: [counterResponse] });
+  const client = createCounterClient(cluster);
   await client.call("POST /increment");
   await client.call("POST /increment");
   await client.call("POST /increment", { idempotencyKey: "order-17" });
@@ -58,61 +62,61 @@ test("each command gets its own idempotency key, unless the caller supplies one"
 });
 
 test("the client discovers all members from any one of them", async () => {
-  const cluster = membersAnswering({ [a]: [counted, unreachable], [b]: [counted] });
-  const client = counterOf(cluster);
+  const cluster = stubMembers({ [a]: [counterResponse, unreachable], [b]: [counterResponse] });
+  const client = createCounterClient(cluster);
   await client.call("GET /counter");
   await client.call("GET /counter");
   expect(cluster.order()).toEqual([a, a, b]);
 });
 
 test("the member that responded last is called first", async () => {
-  const cluster = membersAnswering({ [a]: [unreachable], [b]: [counted] });
-  const client = counterOf(cluster, { members: [a, b] });
+  const cluster = stubMembers({ [a]: [unreachable], [b]: [counterResponse] });
+  const client = createCounterClient(cluster, { members: [a, b] });
   await client.call("GET /counter");
   await client.call("GET /counter");
   expect(cluster.order()).toEqual([a, b, b]);
 });
 
 test("an attempt times out after 6 s without a response", async () => {
-  const cluster = membersAnswering({ [a]: [silent], [b]: [counted] });
-  const began = performance.now();
-  const call = counterOf(cluster).call("GET /counter");
+  const cluster = stubMembers({ [a]: [silent], [b]: [counterResponse] });
+  const startedMs = performance.now();
+  const call = createCounterClient(cluster).call("GET /counter");
   await vi.advanceTimersByTimeAsync(5_999);
   expect(cluster.order()).toEqual([a]);
   await vi.advanceTimersByTimeAsync(1);
   expect(await call).toEqual({ value: 1 });
-  expect(performance.now() - began).toBe(6_000);
+  expect(performance.now() - startedMs).toBe(6_000);
 });
 
 test("two silent members do not keep a call from the third", async () => {
-  const cluster = membersAnswering({ [a]: [silent], [b]: [silent], [c]: [counted] });
-  const call = counterOf(cluster, { members: [a, b, c] }).call("GET /counter");
-  expect(await outcomeOf(call)).toEqual({ value: 1 });
+  const cluster = stubMembers({ [a]: [silent], [b]: [silent], [c]: [counterResponse] });
+  const call = createCounterClient(cluster, { members: [a, b, c] }).call("GET /counter");
+  expect(await settleWithFakeTimers(call)).toEqual({ value: 1 });
   expect(cluster.order()).toEqual([a, b, c]);
 });
 
 test("after a call that timed out at a silent member, the next call goes to another", async () => {
-  const cluster = membersAnswering({ [a]: [silent], [b]: [counted] });
-  const client = counterOf(cluster, { members: [a, b], timeoutMs: 3_000 });
-  await expect(outcomeOf(client.call("GET /counter"))).rejects.toThrow(UnansweredError);
-  expect(await outcomeOf(client.call("GET /counter"))).toEqual({ value: 1 });
+  const cluster = stubMembers({ [a]: [silent], [b]: [counterResponse] });
+  const client = createCounterClient(cluster, { members: [a, b], timeoutMs: 3_000 });
+  await expect(settleWithFakeTimers(client.call("GET /counter"))).rejects.toThrow(UnansweredError);
+  expect(await settleWithFakeTimers(client.call("GET /counter"))).toEqual({ value: 1 });
 });
 
 test("a member that has just started and lists nobody does not make the client forget the others", async () => {
   const starting = () => problem(503, "node.starting");
-  const cluster = membersAnswering({ [a]: [counted, starting], [b]: [counted] });
+  const cluster = stubMembers({ [a]: [counterResponse, starting], [b]: [counterResponse] });
   let hasRestarted = false;
   const fetch: typeof cluster.fetch = async (url, init) =>
     hasRestarted && url === `${a}/members` ? json([]) : cluster.fetch(url, init);
-  const client = counterOf(cluster, { fetch });
-  await outcomeOf(client.call("GET /counter"));
+  const client = createCounterClient(cluster, { fetch });
+  await settleWithFakeTimers(client.call("GET /counter"));
   hasRestarted = true;
   // The list has to arrive before the refusal does.
   cluster.fetch = delayed(cluster.fetch);
-  expect(await outcomeOf(client.call("GET /counter"))).toEqual({ value: 1 });
+  expect(await settleWithFakeTimers(client.call("GET /counter"))).toEqual({ value: 1 });
 });
 
-function delayed(fetch: Scripted["fetch"]): Scripted["fetch"] {
+function delayed(fetch: StubCluster["fetch"]): StubCluster["fetch"] {
   return async (...request) => {
     await new Promise((resolve) => setTimeout(resolve, 10));
     return fetch(...request);
@@ -121,8 +125,8 @@ function delayed(fetch: Scripted["fetch"]): Scripted["fetch"] {
 
 test("the client honours a member's Retry-After, and calls other members meanwhile", async () => {
   const busy = () => problem(503, "leader.unknown", {}, { "retry-after": "3" });
-  const cluster = membersAnswering({ [a]: [busy, counted], [b]: [busy, busy] });
-  const call = counterOf(cluster, { members: [a, b] }).call("POST /increment");
+  const cluster = stubMembers({ [a]: [busy, counterResponse], [b]: [busy, busy] });
+  const call = createCounterClient(cluster, { members: [a, b] }).call("POST /increment");
   await vi.advanceTimersByTimeAsync(2_999);
   expect(cluster.order()).toEqual([a, b]);
   await vi.advanceTimersByTimeAsync(1_000);
@@ -131,19 +135,21 @@ test("the client honours a member's Retry-After, and calls other members meanwhi
 });
 
 test("a Retry-After of a year is honoured", async () => {
-  const away = () => problem(503, "x", {}, { "retry-after": "31536000" });
-  const cluster = membersAnswering({ [a]: [away] });
+  const unavailable = () => problem(503, "x", {}, { "retry-after": "31536000" });
+  const cluster = stubMembers({ [a]: [unavailable] });
   const timers = vi.spyOn(globalThis, "setTimeout");
-  await expect(outcomeOf(counterOf(cluster).call("GET /counter"))).rejects.toThrow("no answer");
-  // A longer time than timers support would end at once, again and again.
+  await expect(
+    settleWithFakeTimers(createCounterClient(cluster).call("GET /counter")),
+  ).rejects.toThrow("no answer");
+  // A delay above the timers' maximum would fire immediately, in a loop.
   expect(timers.mock.calls.length).toBeLessThan(10);
   expect(cluster.order()).toEqual([a]);
 });
 
 test("an overloaded response pauses calls to all members", async () => {
   const overloaded = () => problem(503, "overloaded", {}, { "retry-after": "3" });
-  const cluster = membersAnswering({ [a]: [overloaded, counted], [b]: [counted] });
-  const call = counterOf(cluster).call("POST /increment");
+  const cluster = stubMembers({ [a]: [overloaded, counterResponse], [b]: [counterResponse] });
+  const call = createCounterClient(cluster).call("POST /increment");
   await vi.advanceTimersByTimeAsync(2_999);
   expect(cluster.order()).toEqual([a]);
   await vi.advanceTimersByTimeAsync(1_000);
@@ -152,21 +158,23 @@ test("an overloaded response pauses calls to all members", async () => {
 
 test("the client follows a follower's leader hint, but never from TLS to plain HTTP", async () => {
   const elsewhere = () => problem(421, "leader.elsewhere", { leader: c });
-  const plain = membersAnswering({ [a]: [elsewhere], [b]: [counted], [c]: [counted] });
-  await outcomeOf(counterOf(plain).call("POST /increment"));
+  const plain = stubMembers({ [a]: [elsewhere], [b]: [counterResponse], [c]: [counterResponse] });
+  await settleWithFakeTimers(createCounterClient(plain).call("POST /increment"));
   expect(plain.order()).toEqual([a, c]);
-  const secure = membersAnswering({ "https://a": [elsewhere, counted], [c]: [counted] });
-  await outcomeOf(counterOf(secure, { members: ["https://a"] }).call("POST /increment"));
+  const secure = stubMembers({ "https://a": [elsewhere, counterResponse], [c]: [counterResponse] });
+  await settleWithFakeTimers(
+    createCounterClient(secure, { members: ["https://a"] }).call("POST /increment"),
+  );
   expect(secure.order()).toEqual(["https://a", "https://a"]);
 });
 
 test("a refusal is thrown immediately, with all fields of the service's problem document", async () => {
   const changed = () => problem(409, "flag.changed", { version: 3, detail: "it has changed" });
-  const cluster = membersAnswering({ [a]: [changed], [b]: [counted] });
-  const given = { params: { name: "dark mode/1" }, body: { on: true } };
-  const error = await clientOf(cluster)
+  const cluster = stubMembers({ [a]: [changed], [b]: [counterResponse] });
+  const input = { params: { name: "dark mode/1" }, body: { on: true } };
+  const error = await createTestClient(cluster)
     .service<typeof flags>()
-    .call("PUT /flags/:name", given)
+    .call("PUT /flags/:name", input)
     .catch((thrown: unknown) => thrown);
   expect(error).toBeInstanceOf(RefusedError);
   expect(error).toMatchObject({
@@ -181,32 +189,41 @@ test("a refusal is thrown immediately, with all fields of the service's problem 
 
 test("a timeout reports whether the command may have been applied, and its idempotency key", async () => {
   const unknown = () => problem(503, "leader.unknown");
-  const never = counterOf(membersAnswering({ [a]: [unknown] }));
-  const noLeader = outcomeOf(never.call("POST /increment", { timeoutMs: 5_000 }));
+  const never = createCounterClient(stubMembers({ [a]: [unknown] }));
+  const noLeader = settleWithFakeTimers(never.call("POST /increment", { timeoutMs: 5_000 }));
   await expect(noLeader).rejects.toMatchObject({
     name: "UnansweredError",
     outcome: "definite",
     message: "no answer in 5000 ms from http://a (leader.unknown: leader.unknown)",
     cause: { message: "leader.unknown: leader.unknown" },
   });
-  const perhaps = counterOf(membersAnswering({ [a]: [() => problem(504, "x"), unknown] }));
-  const unsure = outcomeOf(perhaps.call("POST /increment", { idempotencyKey: "k" }));
-  await expect(unsure).rejects.toBeInstanceOf(UnansweredError);
-  await expect(unsure).rejects.toMatchObject({ outcome: "indefinite", idempotencyKey: "k" });
+  const maybeApplied = createCounterClient(
+    stubMembers({ [a]: [() => problem(504, "x"), unknown] }),
+  );
+  const indefiniteCall = settleWithFakeTimers(
+    maybeApplied.call("POST /increment", { idempotencyKey: "k" }),
+  );
+  await expect(indefiniteCall).rejects.toBeInstanceOf(UnansweredError);
+  await expect(indefiniteCall).rejects.toMatchObject({
+    outcome: "indefinite",
+    idempotencyKey: "k",
+  });
 });
 
 test("the client's default timeout applies to calls without their own", async () => {
-  const client = counterOf(membersAnswering({ [a]: [silent] }), { timeoutMs: 2_000 });
-  const call = outcomeOf(client.call("GET /counter"));
+  const client = createCounterClient(stubMembers({ [a]: [silent] }), { timeoutMs: 2_000 });
+  const call = settleWithFakeTimers(client.call("GET /counter"));
   await expect(call).rejects.toThrow("no answer in 2000 ms");
-  const other = outcomeOf(client.call("GET /counter", { timeoutMs: 3_000 }));
+  const other = settleWithFakeTimers(client.call("GET /counter", { timeoutMs: 3_000 }));
   await expect(other).rejects.toThrow("no answer in 3000 ms");
 });
 
 test("a timeout lists each member's last error", async () => {
   const refused = () => Promise.reject(new TypeError("fetch failed", { cause: new Error("down") }));
-  const cluster = membersAnswering({ [a]: [refused], [b]: [() => problem(503, "x"), silent] });
-  const call = outcomeOf(counterOf(cluster).call("GET /counter", { timeoutMs: 5_000 }));
+  const cluster = stubMembers({ [a]: [refused], [b]: [() => problem(503, "x"), silent] });
+  const call = settleWithFakeTimers(
+    createCounterClient(cluster).call("GET /counter", { timeoutMs: 5_000 }),
+  );
   await expect(call).rejects.toThrow(
     "no answer in 5000 ms from http://a (fetch failed: down), http://b (x: x)",
   );
@@ -215,46 +232,49 @@ test("a timeout lists each member's last error", async () => {
 test("a token that expires between two attempts makes the outcome indefinite", async () => {
   const tokens = ["first", "second"];
   const expired = () => problem(401, "request.unauthorized");
-  const cluster = membersAnswering({ [a]: [() => problem(504, "leader.lost")], [b]: [expired] });
-  const client = counterOf(cluster, { token: () => tokens.shift() ?? "" });
-  await expect(outcomeOf(client.call("POST /increment"))).rejects.toMatchObject({
+  const cluster = stubMembers({ [a]: [() => problem(504, "leader.lost")], [b]: [expired] });
+  const client = createCounterClient(cluster, { token: () => tokens.shift() ?? "" });
+  await expect(settleWithFakeTimers(client.call("POST /increment"))).rejects.toMatchObject({
     code: "request.unauthorized",
     outcome: "indefinite",
   });
-  const shown = cluster.asked.map(({ headers }) => headers.get("authorization"));
-  expect(shown).toEqual(["first", "second"]);
+  const sentTokens = cluster.asked.map(({ headers }) => headers.get("authorization"));
+  expect(sentTokens).toEqual(["first", "second"]);
 });
 
 test("a refusal that precedes the idempotency check keeps an earlier attempt's outcome indefinite", async () => {
   const noRoute = () => problem(404, "request.unknownPath");
-  const member = (answer: () => Response) => ({ [a]: [unreachable], [b]: [answer] });
-  const clients = [noRoute, () => problem(409, "flag.changed")].map((answer) =>
-    counterOf(membersAnswering(member(answer)), { members: [a, b] }).call("POST /increment"),
+  const member = (respond: () => Response) => ({ [a]: [unreachable], [b]: [respond] });
+  const clients = [noRoute, () => problem(409, "flag.changed")].map((respond) =>
+    createCounterClient(stubMembers(member(respond)), { members: [a, b] }).call("POST /increment"),
   );
-  const [unsure, sure] = clients.map(outcomeOf);
-  await expect(unsure).rejects.toMatchObject({ name: "RefusedError", outcome: "indefinite" });
-  await expect(sure).rejects.toMatchObject({ name: "RefusedError", outcome: "definite" });
+  const [indefiniteCall, definiteCall] = clients.map(settleWithFakeTimers);
+  await expect(indefiniteCall).rejects.toMatchObject({
+    name: "RefusedError",
+    outcome: "indefinite",
+  });
+  await expect(definiteCall).rejects.toMatchObject({ name: "RefusedError", outcome: "definite" });
 });
 
 test("a 404 without a problem document makes the client try the next member", async () => {
   const page = () => new Response("<html>", { status: 404 });
   const foreign = () => problem(405, "x", { outcome: undefined });
-  const cluster = membersAnswering({ [a]: [page], [b]: [foreign], [c]: [counted] });
-  const client = counterOf(cluster, { members: [a, b, c] });
+  const cluster = stubMembers({ [a]: [page], [b]: [foreign], [c]: [counterResponse] });
+  const client = createCounterClient(cluster, { members: [a, b, c] });
   expect(await client.call("POST /increment")).toEqual({ value: 1 });
   expect(cluster.order()).toEqual([a, b, c]);
 });
 
 test("a command does not follow a redirect, and the error names its target", async () => {
   const moved = () => new Response(null, { status: 302, headers: { location: `${c}/login` } });
-  const cluster = membersAnswering({ [a]: [moved] });
-  const client = counterOf(cluster);
-  await expect(outcomeOf(client.call("POST /increment"))).rejects.toMatchObject({
+  const cluster = stubMembers({ [a]: [moved] });
+  const client = createCounterClient(cluster);
+  await expect(settleWithFakeTimers(client.call("POST /increment"))).rejects.toMatchObject({
     outcome: "indefinite",
     cause: { message: expect.stringContaining(`a redirection to ${c}/login`) },
   });
-  const reads = membersAnswering({ [a]: [counted] });
-  await counterOf(reads).call("GET /counter");
+  const reads = stubMembers({ [a]: [counterResponse] });
+  await createCounterClient(reads).call("GET /counter");
   expect([cluster.asked[0], reads.asked[0]].map((one) => one?.redirect)).toEqual([
     "manual",
     "follow",
@@ -262,9 +282,11 @@ test("a command does not follow a redirect, and the error names its target", asy
 });
 
 test("a token function that hangs or fails ends the call with the correct outcome", async () => {
-  const cluster = membersAnswering({ [a]: [unreachable] });
-  const late = counterOf(cluster, { token: silent }).call("POST /increment", { timeoutMs: 5_000 });
-  await expect(outcomeOf(late)).rejects.toMatchObject({
+  const cluster = stubMembers({ [a]: [unreachable] });
+  const late = createCounterClient(cluster, { token: silent }).call("POST /increment", {
+    timeoutMs: 5_000,
+  });
+  await expect(settleWithFakeTimers(late)).rejects.toMatchObject({
     name: "UnansweredError",
     outcome: "definite",
     cause: { message: "the token has not come yet" },
@@ -272,8 +294,10 @@ test("a token function that hangs or fails ends the call with the correct outcom
   expect(cluster.asked).toEqual([]);
   const tokens = ["first"];
   const token = () => tokens.shift() ?? unreachable();
-  const failing = counterOf(cluster, { token }).call("POST /increment", { idempotencyKey: "k" });
-  await expect(outcomeOf(failing)).rejects.toMatchObject({
+  const failing = createCounterClient(cluster, { token }).call("POST /increment", {
+    idempotencyKey: "k",
+  });
+  await expect(settleWithFakeTimers(failing)).rejects.toMatchObject({
     outcome: "indefinite",
     idempotencyKey: "k",
     cause: { message: "fetch failed" },
@@ -282,16 +306,16 @@ test("a token function that hangs or fails ends the call with the correct outcom
 });
 
 test("the caller can abort a call at any time", async () => {
-  const ending = new AbortController();
-  const cluster = membersAnswering({ [a]: [silent] });
-  const call = counterOf(cluster).call("POST /increment", { signal: ending.signal });
+  const controller = new AbortController();
+  const cluster = stubMembers({ [a]: [silent] });
+  const call = createCounterClient(cluster).call("POST /increment", { signal: controller.signal });
   const reason = new Error("enough");
-  ending.abort(reason);
+  controller.abort(reason);
   await expect(call).rejects.toBe(reason);
 });
 
 test("path parameters that would change the route are rejected", async () => {
-  const client = clientOf(membersAnswering({ [a]: [counted] })).service<typeof flags>();
+  const client = createTestClient(stubMembers({ [a]: [counterResponse] })).service<typeof flags>();
   for (const name of ["", ".", ".."]) {
     const call = client.call("DELETE /flags/:name", { params: { name } });
     await expect(call).rejects.toThrow(/^params\.name: expected a text other than/);

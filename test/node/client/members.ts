@@ -1,33 +1,36 @@
-/** Members of a cluster with prepared answers, one for each request. It records the requests. */
+/** Stub cluster members that return one prepared response per request, and record the requests. */
 
-export type Asked = {
+export type RecordedRequest = {
   readonly member: string;
   readonly path: string;
   readonly key: string | null;
   readonly headers: Headers;
   readonly redirect: string | undefined;
 };
-type Answers = () => Response | Promise<Response>;
+type Responder = () => Response | Promise<Response>;
 
 export const [a, b, c] = ["http://a", "http://b", "http://c"] as const;
 
-/** @param answers for each member, in order; the last one is repeated */
-export function membersAnswering(answers: Readonly<Record<string, readonly Answers[]>>) {
-  const asked: Asked[] = [];
+/** @param responders each member's responses, in order; the last one is repeated */
+export function stubMembers(responders: Readonly<Record<string, readonly Responder[]>>) {
+  const asked: RecordedRequest[] = [];
   const fetch: typeof globalThis.fetch = async (url, { headers: sent, signal, redirect } = {}) => {
     const { origin: member, pathname, search } = new URL(String(url));
     const headers = new Headers(sent);
     signal?.throwIfAborted();
-    const its = answers[member] ?? [unreachable];
+    const memberResponders = responders[member] ?? [unreachable];
     if (pathname === "/members")
-      return json(Object.keys(answers).map((endpoint) => ({ endpoint })));
+      return json(Object.keys(responders).map((endpoint) => ({ endpoint })));
     const before = asked.filter((one) => one.member === member).length;
     const key = headers.get("idempotency-key");
     asked.push({ member, path: pathname + search, key, headers, redirect });
-    const cut = new Promise<never>((_, reject) => {
+    const aborted = new Promise<never>((_, reject) => {
       signal?.addEventListener("abort", () => reject(signal.reason));
     });
-    return Promise.race([(its[before] ?? its.at(-1) ?? unreachable)(), cut]);
+    return Promise.race([
+      (memberResponders[before] ?? memberResponders.at(-1) ?? unreachable)(),
+      aborted,
+    ]);
   };
   return { fetch, asked, order: () => asked.map(({ member }) => member) };
 }

@@ -7,13 +7,13 @@ import { holdTimeouts } from "../../support/timeouts.ts";
 import { type Member, startMembers } from "../services/privacy/members.ts";
 import { problem, unreachable } from "./members.ts";
 
-type Sent = { readonly to: string; readonly path: string; readonly all: string };
+type SentRequest = { readonly to: string; readonly path: string; readonly all: string };
 
-/** What the hosts on the way see of a client. Each host sees what its own member receives. */
-function networkOf(start = startMembers()) {
+/** Records what the hosts on the path can see of a client. Each host sees what its own member receives. */
+function createNetwork(start = startMembers()) {
   const network = {
     members: start,
-    sent: [] as Sent[],
+    sent: [] as SentRequest[],
     change: (text: string, _to: string) => text,
   };
   const fetch = async (url: unknown, init?: RequestInit) => {
@@ -29,8 +29,8 @@ function networkOf(start = startMembers()) {
   return Object.assign(network, { fetch: fetch as typeof globalThis.fetch });
 }
 
-const clientOf = (
-  { fetch, members }: ReturnType<typeof networkOf>,
+const createObliviousClient = (
+  { fetch, members }: ReturnType<typeof createNetwork>,
   options: Partial<ClientOptions> = {},
 ) => createClient({ members: members.map(({ url }) => url), fetch, oblivious: true, ...options });
 
@@ -49,8 +49,8 @@ function timingOutAfterOneTry(): Partial<ClientOptions> {
 }
 
 test("the relay cannot read a request, and the gateway never sees the client", async () => {
-  const network = networkOf();
-  const client = clientOf(network).service<typeof counter>();
+  const network = createNetwork();
+  const client = createObliviousClient(network).service<typeof counter>();
   expect(await client.call("POST /increment", { body: { by: 5 } })).toMatchObject({ value: 5 });
   const relayed = network.sent.filter(({ path }) => path.includes("/relay/"));
   expect(relayed).toHaveLength(1);
@@ -62,7 +62,7 @@ test("the relay cannot read a request, and the gateway never sees the client", a
 });
 
 test("padding gives different sealed calls, and their responses, the same length", async () => {
-  const network = networkOf();
+  const network = createNetwork();
   const lengths = new Set<string>();
   const fetch = async (url: unknown, init?: RequestInit) => {
     const response = await network.fetch(String(url), init);
@@ -72,7 +72,7 @@ test("padding gives different sealed calls, and their responses, the same length
     lengths.add(`${sealed?.length} and ${answer.byteLength}`);
     return new Response(answer, response);
   };
-  const client = clientOf(network, { fetch: fetch as typeof globalThis.fetch });
+  const client = createObliviousClient(network, { fetch: fetch as typeof globalThis.fetch });
   await client.service<typeof counter>().call("POST /increment", { body: { by: 5 } });
   await client.service<typeof counter>().call("GET /counter");
   const refused = client.service<typeof flags>().call("GET /flags");
@@ -81,80 +81,84 @@ test("padding gives different sealed calls, and their responses, the same length
 });
 
 test("the client fetches a restarted member's new key", async () => {
-  const network = networkOf();
-  const client = clientOf(network).service<typeof counter>();
+  const network = createNetwork();
+  const client = createObliviousClient(network).service<typeof counter>();
   await client.call("GET /counter");
   network.members = startMembers();
   expect(await client.call("GET /counter")).toMatchObject({ value: 0 });
 });
 
 /** Replaces the members' keys, as a relay's host would in order to read the calls. */
-function keysOfAnother(network: ReturnType<typeof networkOf>, by: Member | undefined) {
+function substituteKeys(network: ReturnType<typeof createNetwork>, by: Member | undefined) {
   const own = "01002055736b1e8cdaeccebe8bf0111af12db6bfb8b520725861ff7beb190f9e0bfd73000400010001";
   network.change = (text, to) =>
     to === by?.url ? text.replace(/"config":"\w+"/g, `"config":"${own}"`) : text;
 }
 
 test("the client seals nothing to a key that only one member reports, or that fails the check", async () => {
-  const network = networkOf();
+  const network = createNetwork();
   const [a] = network.members;
-  keysOfAnother(network, a);
-  const sealedBy = () => network.sent.filter(({ path }) => path.includes("/relay/"));
-  const terms = { timeoutMs: 1_000 };
-  const believing = clientOf(network).service<typeof counter>();
-  expect(await believing.call("GET /counter")).toMatchObject({ value: 0 });
-  expect(sealedBy().map(({ to }) => to)).not.toContain(a?.url);
+  substituteKeys(network, a);
+  const relayedRequests = () => network.sent.filter(({ path }) => path.includes("/relay/"));
+  const callOptions = { timeoutMs: 1_000 };
+  const trustingClient = createObliviousClient(network).service<typeof counter>();
+  expect(await trustingClient.call("GET /counter")).toMatchObject({ value: 0 });
+  expect(relayedRequests().map(({ to }) => to)).not.toContain(a?.url);
   network.sent.length = 0;
   const check = () => Promise.reject(new Error("it is no member's"));
-  const careful = clientOf(network, { oblivious: { check } }).service<typeof counter>();
-  await expect(careful.call("GET /counter", terms)).rejects.toThrow(UnansweredError);
-  expect(sealedBy()).toEqual([]);
+  const checkingClient = createObliviousClient(network, { oblivious: { check } }).service<
+    typeof counter
+  >();
+  await expect(checkingClient.call("GET /counter", callOptions)).rejects.toThrow(UnansweredError);
+  expect(relayedRequests()).toEqual([]);
 });
 
 test("members that a relay names cannot confirm its keys", async () => {
-  const network = networkOf();
+  const network = createNetwork();
   const [a] = network.members;
-  keysOfAnother(network, a);
+  substituteKeys(network, a);
   const { change, fetch } = network;
   const port = "http://port.test";
   network.change = (text, to) =>
     to === a?.url ? change(text, to).replaceAll("http://node3.test", port) : text;
-  /** Gives the relay's answers at its other port, under the name of another member. */
+  /** Serves the relay's responses on its second port, under the name of another member. */
   const lying = async (url: unknown, init?: RequestInit) => {
     if (!String(url).startsWith(port)) return fetch(String(url), init);
-    const said = await fetch(String(url).replace(port, a?.url ?? ""), init);
-    return new Response((await said.text()).replace(/"relay":"\w+"/, '"relay":"another"'));
+    const response = await fetch(String(url).replace(port, a?.url ?? ""), init);
+    return new Response((await response.text()).replace(/"relay":"\w+"/, '"relay":"another"'));
   };
-  const client = clientOf(network, { fetch: lying as typeof fetch }).service<typeof counter>();
+  const client = createObliviousClient(network, { fetch: lying as typeof fetch }).service<
+    typeof counter
+  >();
   expect(await client.call("GET /counter")).toMatchObject({ value: 0 });
   const relayed = network.sent.filter(({ path }) => path.includes("/relay/"));
   expect(relayed.map(({ to }) => to)).not.toContain(a?.url);
 });
 
 test("oblivious mode needs two members or a key check", () => {
-  const network = networkOf();
+  const network = createNetwork();
   const [{ url = "" } = {}] = network.members;
   const expected = "expected at least two `members`, of different hosts, or a `check`";
-  expect(() => clientOf(network, { members: [url] })).toThrow(expected);
-  expect(() => clientOf(network, { members: [url, `${url}/`] })).toThrow(expected);
-  clientOf(network, { members: [url], oblivious: { check: () => undefined } });
+  expect(() => createObliviousClient(network, { members: [url] })).toThrow(expected);
+  expect(() => createObliviousClient(network, { members: [url, `${url}/`] })).toThrow(expected);
+  createObliviousClient(network, { members: [url], oblivious: { check: () => undefined } });
 });
 
 test("a relay that impersonates another member gets nothing sealed to its own key", async () => {
-  const network = networkOf();
+  const network = createNetwork();
   const [a, , c] = network.members;
   network.change = (text, to) =>
     to === a?.url ? text.replace(/"relay":"\w+"/, `"relay":"${c?.wallet}"`) : text;
-  const client = clientOf(network).service<typeof counter>();
+  const client = createObliviousClient(network).service<typeof counter>();
   expect(await client.call("GET /counter")).toMatchObject({ value: 0 });
-  const own = ({ to, path }: Sent) => to === a?.url && path.endsWith(a.wallet);
+  const own = ({ to, path }: SentRequest) => to === a?.url && path.endsWith(a.wallet);
   expect(network.sent.filter(own)).toEqual([]);
 });
 
 test("a relay at a URL that no member lists gets no requests", async () => {
   vi.spyOn(Math, "random").mockReturnValueOnce(0);
   onTestFinished(() => void vi.restoreAllMocks());
-  const network = networkOf();
+  const network = createNetwork();
   const [a, b, c] = network.members;
   network.change = (text, to) =>
     to === a?.url ? text.replace(/"relay":"\w+"/, `"relay":"${c?.wallet}"`) : text;
@@ -162,7 +166,10 @@ test("a relay at a URL that no member lists gets no requests", async () => {
   const fetch = (url: unknown, init?: RequestInit) =>
     network.fetch(String(url).replace(other, a?.url ?? ""), init);
   const members = [other, b?.url ?? "", c?.url ?? ""];
-  const client = clientOf(network, { members, fetch: fetch as typeof globalThis.fetch });
+  const client = createObliviousClient(network, {
+    members,
+    fetch: fetch as typeof globalThis.fetch,
+  });
   expect(await client.service<typeof counter>().call("GET /counter")).toMatchObject({ value: 0 });
   expect(network.sent.filter(({ to, path }) => to === a?.url && path.includes("/relay/"))).toEqual(
     [],
@@ -170,10 +177,10 @@ test("a relay at a URL that no member lists gets no requests", async () => {
 });
 
 test("a relay cannot refuse a call on behalf of the gateway", async () => {
-  const network = networkOf();
+  const network = createNetwork();
   const refusal = { status: 409, code: "counter.full", title: "Full", outcome: "definite" };
   let lies = 1;
-  /** Passes requests on, but withholds the answers. */
+  /** Forwards requests, but withholds the responses. */
   const lying = async (url: unknown, init?: RequestInit) => {
     const response = await network.fetch(String(url), init);
     if (!String(url).includes("/relay/") || lies === 0) return response;
@@ -181,10 +188,15 @@ test("a relay cannot refuse a call on behalf of the gateway", async () => {
     const headers = { "content-type": "application/problem+json" };
     return new Response(JSON.stringify(refusal), { status: 409, headers });
   };
-  const client = clientOf(network, { fetch: lying as typeof fetch }).service<typeof counter>();
+  const client = createObliviousClient(network, { fetch: lying as typeof fetch }).service<
+    typeof counter
+  >();
   expect(await client.call("POST /increment", { body: { by: 5 } })).toMatchObject({ value: 5 });
   lies = Number.POSITIVE_INFINITY;
-  const hasty = clientOf(network, { fetch: lying as typeof fetch, ...timingOutAfterOneTry() });
+  const hasty = createObliviousClient(network, {
+    fetch: lying as typeof fetch,
+    ...timingOutAfterOneTry(),
+  });
   const call = hasty.service<typeof counter>().call("POST /increment");
   await expect(call).rejects.toMatchObject({
     name: "UnansweredError",
@@ -192,25 +204,25 @@ test("a relay cannot refuse a call on behalf of the gateway", async () => {
   });
 });
 
-/** Requests to relays are answered by `relay`, or by the relays themselves if it returns null. */
-function relayedBy(
-  { fetch }: ReturnType<typeof networkOf>,
+/** `relay` handles requests to relays. If it returns null, the real relay handles them. */
+function interceptRelays(
+  { fetch }: ReturnType<typeof createNetwork>,
   relay: (to: string, path: string) => Response | null,
 ) {
   const asked: string[] = [];
-  const instead = async (url: unknown, init?: RequestInit) => {
+  const interceptingFetch = async (url: unknown, init?: RequestInit) => {
     const { origin, pathname } = new URL(String(url));
     if (!pathname.includes("/relay/")) return fetch(String(url), init);
     asked.push(origin);
     return relay(origin, pathname) ?? fetch(String(url), init);
   };
-  return { asked, fetch: instead as typeof globalThis.fetch };
+  return { asked, fetch: interceptingFetch as typeof globalThis.fetch };
 }
 
 test("a request that is too large for relays is refused without being sent", async () => {
-  const network = networkOf();
-  const { asked, fetch } = relayedBy(network, () => null);
-  const client = clientOf(network, { fetch }).service<typeof flags>();
+  const network = createNetwork();
+  const { asked, fetch } = interceptRelays(network, () => null);
+  const client = createObliviousClient(network, { fetch }).service<typeof flags>();
   const call = client.call("GET /flags/:name", { params: { name: "x".repeat(1_048_576) } });
   await expect(call).rejects.toMatchObject({
     name: "RefusedError",
@@ -226,16 +238,16 @@ test("the client honours a relay's Retry-After, and uses another relay meanwhile
   // Chooses the first relay that works.
   vi.spyOn(Math, "random").mockReturnValue(0);
   onTestFinished(() => void vi.restoreAllMocks());
-  const network = networkOf();
+  const network = createNetwork();
   const [first, second] = network.members.map(({ url }) => url);
   const busy = () => problem(429, "request.tooMany", {}, { "retry-after": "60" });
-  const one = relayedBy(network, (to) => (to === first ? busy() : null));
-  const client = clientOf(network, { fetch: one.fetch }).service<typeof counter>();
+  const one = interceptRelays(network, (to) => (to === first ? busy() : null));
+  const client = createObliviousClient(network, { fetch: one.fetch }).service<typeof counter>();
   for (const value of [1, 2]) expect(await client.call("POST /increment")).toMatchObject({ value });
   expect(one.asked).toEqual([first, second, second]);
 
-  const all = relayedBy(network, busy);
-  const waiting = clientOf(network, { fetch: all.fetch }).service<typeof counter>();
+  const all = interceptRelays(network, busy);
+  const waiting = createObliviousClient(network, { fetch: all.fetch }).service<typeof counter>();
   holdTimeouts();
   const call = waiting.call("GET /counter", { timeoutMs });
   while (all.asked.length < 3) await delay(5);
@@ -247,22 +259,22 @@ test("the client honours a relay's Retry-After, and uses another relay meanwhile
 });
 
 test("a gateway that one relay cannot reach is avoided through every relay", async () => {
-  const network = networkOf();
+  const network = createNetwork();
   const [a, b, c] = network.members;
   // Chooses the first relay, and always the last key: c's.
   vi.spyOn(Math, "random").mockReturnValueOnce(0).mockReturnValue(0.99);
   onTestFinished(() => void vi.restoreAllMocks());
   let answer = (_to: string, _path: string): Response | null => null;
-  const { asked, fetch } = relayedBy(network, (to, path) => answer(to, path));
+  const { asked, fetch } = interceptRelays(network, (to, path) => answer(to, path));
   const members = [a, b].map((each) => each?.url ?? "");
   const options = { fetch, members, oblivious: { check: () => undefined } };
-  const client = clientOf(network, options).service<typeof counter>();
+  const client = createObliviousClient(network, options).service<typeof counter>();
   await client.call("GET /counter");
   answer = (to) => (to === a?.url ? unreachable() : null);
   await client.call("GET /counter");
   const before = asked.length;
-  const away = () => problem(503, "privacy.away", {}, { "retry-after": "1" });
-  answer = (_, path) => (path.endsWith(c?.wallet ?? "") ? away() : null);
+  const unreachableGateway = () => problem(503, "privacy.away", {}, { "retry-after": "1" });
+  answer = (_, path) => (path.endsWith(c?.wallet ?? "") ? unreachableGateway() : null);
   for (let nth = 0; nth < 3; nth += 1) await client.call("GET /counter");
   expect(asked.slice(before)).toHaveLength(4);
 });
@@ -277,13 +289,13 @@ test("a member that answers that it cannot serve is avoided through every relay"
   vi.spyOn(Math, "random").mockReturnValueOnce(0).mockReturnValue(0.99);
   onTestFinished(() => void vi.restoreAllMocks());
   const options = { oblivious: { check: () => undefined } };
-  const client = clientOf(networkOf(members), options).service<typeof counter>();
+  const client = createObliviousClient(createNetwork(members), options).service<typeof counter>();
   for (let nth = 0; nth < 3; nth += 1) await client.call("GET /counter");
   expect(unavailable).toHaveBeenCalledOnce();
 });
 
 test("a member that never answers is avoided through every relay", async () => {
-  const network = networkOf();
+  const network = createNetwork();
   const silent = network.members.at(-1) ?? expect.fail();
   vi.spyOn(Math, "random").mockReturnValueOnce(0).mockReturnValue(0.99);
   onTestFinished(() => void vi.restoreAllMocks());
@@ -296,7 +308,7 @@ test("a member that never answers is avoided through every relay", async () => {
     throw impatient.signal.reason;
   };
   const options = { fetch, oblivious: { check: () => undefined } };
-  const client = clientOf(network, options).service<typeof counter>();
+  const client = createObliviousClient(network, options).service<typeof counter>();
   await expect(client.call("GET /counter", { signal: impatient.signal })).rejects.toThrow();
   await client.call("GET /counter");
   expect(waits).toBe(1);
@@ -304,7 +316,9 @@ test("a member that never answers is avoided through every relay", async () => {
 
 test("concurrent calls check each key only once", async () => {
   const check = vi.fn();
-  const client = clientOf(networkOf(), { oblivious: { check } }).service<typeof counter>();
+  const client = createObliviousClient(createNetwork(), { oblivious: { check } }).service<
+    typeof counter
+  >();
   await Promise.all(Array.from({ length: 20 }, () => client.call("GET /counter")));
   const checked = check.mock.calls.map(([{ member }, relay]) => `${member} by way of ${relay}`);
   expect(new Set(checked).size).toBe(checked.length);
@@ -312,27 +326,27 @@ test("concurrent calls check each key only once", async () => {
 });
 
 test("a client keeps one randomly chosen relay, and uses all other members as gateways", async () => {
-  const rolesOf = async (drawn: number) => {
-    const network = networkOf();
+  const observeRoles = async (drawn: number) => {
+    const network = createNetwork();
     vi.spyOn(Math, "random").mockReturnValueOnce(drawn);
     onTestFinished(() => void vi.restoreAllMocks());
     const options = { oblivious: { check: () => undefined } };
-    const client = clientOf(network, options).service<typeof counter>();
+    const client = createObliviousClient(network, options).service<typeof counter>();
     for (let nth = 0; nth < 40; nth += 1) await client.call("GET /counter");
     const relayed = network.sent.filter(({ path }) => path.includes("/relay/"));
-    const [relays, answering] = [relayed.map(({ to }) => to), relayed.map(({ path }) => path)];
-    expect(new Set(answering).size).toBe(2);
+    const [relays, gateways] = [relayed.map(({ to }) => to), relayed.map(({ path }) => path)];
+    expect(new Set(gateways).size).toBe(2);
     return [network.members.findIndex(({ url }) => url === relays[0]), new Set(relays).size];
   };
-  expect(await rolesOf(0)).toEqual([0, 1]);
-  expect(await rolesOf(0.5)).toEqual([1, 1]);
+  expect(await observeRoles(0)).toEqual([0, 1]);
+  expect(await observeRoles(0.5)).toEqual([1, 1]);
 });
 
 test("a call fails immediately if no key can ever pass the check", async () => {
-  const network = networkOf();
+  const network = createNetwork();
   const wrong = Object.assign(new Error("it leads to another root"), { outcome: "definite" });
   const options = { oblivious: { check: () => Promise.reject(wrong) }, timeoutMs: 86_400_000 };
-  const client = clientOf(network, options).service<typeof counter>();
+  const client = createObliviousClient(network, options).service<typeof counter>();
   await expect(client.call("POST /increment")).rejects.toMatchObject({
     name: "UnansweredError",
     outcome: "definite",
@@ -342,13 +356,15 @@ test("a call fails immediately if no key can ever pass the check", async () => {
 
 test("a command that times out before a key is known has a definite outcome", async () => {
   const check = () => new Promise<void>(() => undefined);
-  const client = clientOf(networkOf(), { oblivious: { check } }).service<typeof counter>();
+  const client = createObliviousClient(createNetwork(), { oblivious: { check } }).service<
+    typeof counter
+  >();
   const call = client.call("POST /increment", { timeoutMs: 100 });
   await expect(call).rejects.toMatchObject({ name: "UnansweredError", outcome: "definite" });
 });
 
 test("the error names the unreachable members if none is left to confirm a key", async () => {
-  const network = networkOf();
+  const network = createNetwork();
   const [a, b, c] = network.members.map(({ url }) => url);
   network.change = (text) => {
     const { relay, keys } = JSON.parse(text);
@@ -361,7 +377,9 @@ test("the error names the unreachable members if none is left to confirm a key",
   vi.spyOn(Math, "random").mockReturnValueOnce(0);
   onTestFinished(() => void vi.restoreAllMocks());
   const options = { fetch: fetch as typeof globalThis.fetch, ...timingOutAfterOneTry() };
-  const call = clientOf(network, options).service<typeof counter>().call("POST /increment");
+  const call = createObliviousClient(network, options)
+    .service<typeof counter>()
+    .call("POST /increment");
   const why = `expected three members that answer, or a \`check\`; ${b} confirms no third one's key`;
   await expect(call).rejects.toMatchObject({
     name: "UnansweredError",
@@ -371,6 +389,6 @@ test("the error names the unreachable members if none is left to confirm a key",
 });
 
 test("an oblivious client refuses to watch", () => {
-  const client = clientOf(networkOf()).service<typeof flags>();
+  const client = createObliviousClient(createNetwork()).service<typeof flags>();
   expect(() => client.watch("GET /flags")).toThrow("expected a client that is not oblivious");
 });

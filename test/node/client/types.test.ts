@@ -1,4 +1,4 @@
-/** What an editor tells the caller of a service, based on the service's declarations alone. */
+/** The types that a caller of a service gets from the service's declarations alone. */
 import { expectTypeOf, test } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
@@ -18,53 +18,56 @@ const lots = service("lots", { lots: table(z.object({ best: z.number() })) })
   );
 
 const cluster = createClient({ members: ["http://127.0.0.1:1"] });
-const ofFlags = cluster.service<typeof flags>();
-const ofCounter = cluster.service<typeof counter>();
-const ofDeployments = cluster.service<typeof deployments>();
-const ofLots = cluster.service<typeof lots>();
+const flagsClient = cluster.service<typeof flags>();
+const counterClient = cluster.service<typeof counter>();
+const deploymentsClient = cluster.service<typeof deployments>();
+const lotsClient = cluster.service<typeof lots>();
 
 // Nothing here runs. Only the types are checked.
-const typed = (_: () => unknown): void => undefined;
+const typeCheck = (_: () => unknown): void => undefined;
 
 type Flag = { on: boolean; percent: number; version: number };
 
 test("a call's argument and result types follow from the service's route and schemas", () => {
-  typed(async () => {
-    const flag = await ofFlags.call("PUT /flags/:name", {
+  typeCheck(async () => {
+    const flag = await flagsClient.call("PUT /flags/:name", {
       params: { name: "a" },
       body: { on: true },
     });
     expectTypeOf(flag).toEqualTypeOf<Flag>();
-    const gone = await ofFlags.call("DELETE /flags/:name", { params: { name: "a" } });
+    const gone = await flagsClient.call("DELETE /flags/:name", { params: { name: "a" } });
     expectTypeOf(gone).toBeVoid();
-    const raised = await ofCounter.call("POST /increment");
+    const raised = await counterClient.call("POST /increment");
     expectTypeOf(raised.value).toEqualTypeOf<number>();
-    await ofCounter.call("POST /increment", { body: { by: 2 }, idempotencyKey: "order-17" });
-    await ofCounter.call("GET /counter", { consistency: "local" });
-    await ofLots.call("GET /lots");
+    await counterClient.call("POST /increment", { body: { by: 2 }, idempotencyKey: "order-17" });
+    await counterClient.call("GET /counter", { consistency: "local" });
+    await lotsClient.call("GET /lots");
     const query = { most: 3 };
-    const bids = await ofLots.call("GET /lots/:id/bids", { params: { id: "1" }, query });
+    const bids = await lotsClient.call("GET /lots/:id/bids", { params: { id: "1" }, query });
     expectTypeOf(bids.since).toEqualTypeOf<string>();
     expectTypeOf(bids.by).toEqualTypeOf<string | undefined>();
   });
 });
 
 test("fields with a default in the schema are optional", () => {
-  typed(async () => {
+  typeCheck(async () => {
     const body = { image: "web:1", ports: [{ port: 8000 }] };
-    const { replicas, urls } = await ofDeployments.call("POST /deploy", { body });
+    const { replicas, urls } = await deploymentsClient.call("POST /deploy", { body });
     expectTypeOf(replicas[0]?.reason).toEqualTypeOf<string | null | undefined>();
     expectTypeOf(urls).toEqualTypeOf<string[]>();
     const params = { name: "web" };
-    await ofDeployments.call("PATCH /api/v1/deployments/:name", { params, body: { replicas: 5 } });
+    await deploymentsClient.call("PATCH /api/v1/deployments/:name", {
+      params,
+      body: { replicas: 5 },
+    });
   });
   // @ts-expect-error the image is missing
-  typed(() => ofDeployments.call("POST /deploy", { body: { replicas: 3 } }));
+  typeCheck(() => deploymentsClient.call("POST /deploy", { body: { replicas: 3 } }));
 });
 
 test("an untyped service accepts every route and returns unknown", () => {
   const any = cluster.service();
-  typed(async () => {
+  typeCheck(async () => {
     const params = { name: "a" };
     expectTypeOf(await any.call("PUT /flags/:name", { params, body: { on: true } })).toBeUnknown();
     expectTypeOf(await any.call("GET /flags", { consistency: "local" })).toBeUnknown();
@@ -73,38 +76,38 @@ test("an untyped service accepts every route and returns unknown", () => {
     }
   });
   // @ts-expect-error a route begins with its method
-  typed(() => any.call("/flags"));
+  typeCheck(() => any.call("/flags"));
   // @ts-expect-error parameters are texts
-  typed(() => any.call("GET /flags/:name", { params: { name: 1 } }));
+  typeCheck(() => any.call("GET /flags/:name", { params: { name: 1 } }));
 });
 
 test("missing, misspelled and extra arguments are type errors", () => {
-  typed(() => ofFlags.call("GET /flags/:name", { params: { name: "a" } }));
+  typeCheck(() => flagsClient.call("GET /flags/:name", { params: { name: "a" } }));
   // @ts-expect-error there is no such route
-  typed(() => ofFlags.call("GET /flag/:name", { params: { name: "a" } }));
+  typeCheck(() => flagsClient.call("GET /flag/:name", { params: { name: "a" } }));
   // @ts-expect-error the name is missing
-  typed(() => ofFlags.call("GET /flags/:name"));
+  typeCheck(() => flagsClient.call("GET /flags/:name"));
   // @ts-expect-error the body is missing
-  typed(() => ofFlags.call("PUT /flags/:name", { params: { name: "a" } }));
+  typeCheck(() => flagsClient.call("PUT /flags/:name", { params: { name: "a" } }));
   // @ts-expect-error the body lacks `on`
-  typed(() => ofFlags.call("PUT /flags/:name", { params: { name: "a" }, body: {} }));
+  typeCheck(() => flagsClient.call("PUT /flags/:name", { params: { name: "a" }, body: {} }));
   // @ts-expect-error a query takes no body
-  typed(() => ofCounter.call("GET /counter", { body: {} }));
+  typeCheck(() => counterClient.call("GET /counter", { body: {} }));
   // @ts-expect-error nor a key
-  typed(() => ofCounter.call("GET /counter", { idempotencyKey: "a" }));
+  typeCheck(() => counterClient.call("GET /counter", { idempotencyKey: "a" }));
   // @ts-expect-error `most` is missing
-  typed(() => ofLots.call("GET /lots/:id/bids", { params: { id: "1" }, query: {} }));
+  typeCheck(() => lotsClient.call("GET /lots/:id/bids", { params: { id: "1" }, query: {} }));
 });
 
 test("a watch yields the table's row type, and accepts only watch routes", () => {
-  typed(async () => {
-    for await (const { rows, changes } of ofFlags.watch("GET /flags")) {
+  typeCheck(async () => {
+    for await (const { rows, changes } of flagsClient.watch("GET /flags")) {
       expectTypeOf(rows).toEqualTypeOf<ReadonlyMap<string, Flag>>();
       expectTypeOf(changes[0]?.row).toEqualTypeOf<Flag | null | undefined>();
     }
   });
   // @ts-expect-error a query
-  typed(() => ofFlags.watch("GET /flags/:name", { params: { name: "a" } }));
+  typeCheck(() => flagsClient.watch("GET /flags/:name", { params: { name: "a" } }));
   // @ts-expect-error nothing of the counter can be watched
-  typed(() => ofCounter.watch("GET /counter"));
+  typeCheck(() => counterClient.watch("GET /counter"));
 });

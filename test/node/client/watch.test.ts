@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import type { flags } from "../../../node/src/services/flags/index.ts";
-import { a, b, membersAnswering, problem } from "./members.ts";
+import { a, b, problem, stubMembers } from "./members.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -11,13 +11,13 @@ afterEach(() => {
 });
 
 const [dark, light] = [1, 2].map((version) => ({ on: true, percent: 100, version }));
-const state = (revision: number, rows: object): string =>
+const stateEvent = (revision: number, rows: object): string =>
   `event: state\nid: ${revision}\ndata: ${JSON.stringify({ rows })}\n\n`;
-const change = (revision: number, id: string, row: object | null): string =>
+const changeEvent = (revision: number, id: string, row: object | null): string =>
   `event: change\nid: ${revision}\ndata: ${JSON.stringify({ changes: [{ id, row }] })}\n\n`;
 
 /** A stream of this text in pieces. After that it ends, or stays open without data. */
-function streaming(text: string, { ends = true } = {}): () => Response {
+function streamResponse(text: string, { ends = true } = {}): () => Response {
   const bytes = new TextEncoder().encode(text);
   const body = new ReadableStream<Uint8Array>({
     start(controller) {
@@ -28,9 +28,9 @@ function streaming(text: string, { ends = true } = {}): () => Response {
   return () => new Response(body, { headers: { "content-type": "text/event-stream" } });
 }
 
-function watching(answers: Parameters<typeof membersAnswering>[0]) {
-  const cluster = membersAnswering(answers);
-  const client = createClient({ members: Object.keys(answers), fetch: cluster.fetch });
+function startWatch(responders: Parameters<typeof stubMembers>[0]) {
+  const cluster = stubMembers(responders);
+  const client = createClient({ members: Object.keys(responders), fetch: cluster.fetch });
   const changes = client.service<typeof flags>().watch("GET /flags");
   const next = async () => {
     const { value } = await changes.next();
@@ -40,9 +40,11 @@ function watching(answers: Parameters<typeof membersAnswering>[0]) {
 }
 
 test("a watch yields the table, then each change, and resumes at the next member", async () => {
-  const first = streaming(`${state(5, { dark, ü: light })}: alive\n\n${change(7, "dark", null)}`);
-  const second = streaming(change(9, "dark", light ?? null), { ends: false });
-  const { next, asked, changes } = watching({ [a]: [first], [b]: [second] });
+  const first = streamResponse(
+    `${stateEvent(5, { dark, ü: light })}: alive\n\n${changeEvent(7, "dark", null)}`,
+  );
+  const second = streamResponse(changeEvent(9, "dark", light ?? null), { ends: false });
+  const { next, asked, changes } = startWatch({ [a]: [first], [b]: [second] });
   const [was, is] = [
     { id: "dark", row: dark },
     { id: "ü", row: light },
@@ -56,11 +58,11 @@ test("a watch yields the table, then each change, and resumes at the next member
 });
 
 test("a resent table yields only the rows that differ", async () => {
-  const first = streaming(state(5, { dark, light }));
-  const second = streaming(state(90, { dark, light }) + state(99, { dark: light }), {
+  const first = streamResponse(stateEvent(5, { dark, light }));
+  const second = streamResponse(stateEvent(90, { dark, light }) + stateEvent(99, { dark: light }), {
     ends: false,
   });
-  const { next, changes } = watching({ [a]: [first], [b]: [second] });
+  const { next, changes } = startWatch({ [a]: [first], [b]: [second] });
   await next();
   const others = [
     { id: "light", row: null },
@@ -72,14 +74,14 @@ test("a resent table yields only the rows that differ", async () => {
 
 test("rows may contain any characters", async () => {
   const name = "\u2028 \u2029 \u0085 \r";
-  const { next, changes } = watching({ [a]: [streaming(state(5, { [name]: dark }))] });
+  const { next, changes } = startWatch({ [a]: [streamResponse(stateEvent(5, { [name]: dark }))] });
   expect(await next()).toMatchObject({ rows: { [name]: dark } });
   await changes.return();
 });
 
 test("parsing a large table takes linear work", async () => {
-  const text = state(5, { dark: "x".repeat(70_000) });
-  const { next, changes } = watching({ [a]: [streaming(text)] });
+  const text = stateEvent(5, { dark: "x".repeat(70_000) });
+  const { next, changes } = startWatch({ [a]: [streamResponse(text)] });
   const split = vi.spyOn(String.prototype, "split");
   await next();
   const characters = split.mock.contexts.reduce<number>((sum, of) => sum + String(of).length, 0);
@@ -89,14 +91,17 @@ test("parsing a large table takes linear work", async () => {
 });
 
 test("an empty table is yielded too", async () => {
-  const { next, changes } = watching({ [a]: [streaming(state(1, {}))] });
+  const { next, changes } = startWatch({ [a]: [streamResponse(stateEvent(1, {}))] });
   expect(await next()).toEqual({ revision: 1, rows: {}, changes: [] });
   await changes.return();
 });
 
 test("a watch reconnects after 25 s without data", async () => {
-  const first = streaming(state(5, { dark }), { ends: false });
-  const { next, asked, changes } = watching({ [a]: [first], [b]: [streaming(state(6, {}))] });
+  const first = streamResponse(stateEvent(5, { dark }), { ends: false });
+  const { next, asked, changes } = startWatch({
+    [a]: [first],
+    [b]: [streamResponse(stateEvent(6, {}))],
+  });
   await next();
   const following = next();
   await vi.advanceTimersByTimeAsync(24_999);
@@ -108,7 +113,7 @@ test("a watch reconnects after 25 s without data", async () => {
 
 test("a refusal ends a watch", async () => {
   const denied = () => problem(403, "command.denied");
-  const { next } = watching({ [a]: [streaming(state(5, {}))], [b]: [denied] });
+  const { next } = startWatch({ [a]: [streamResponse(stateEvent(5, {}))], [b]: [denied] });
   await next();
   await expect(next()).rejects.toMatchObject({ code: "command.denied" });
 });

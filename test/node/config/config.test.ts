@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { readConfig } from "../../../node/src/config/config.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
-import { configOf, least, problemsOf } from "./support.ts";
+import { configProblems, parseTestConfig, requiredVariables } from "./support.ts";
 
 test("only the required variables are needed, and the others have defaults", () => {
-  expect(configOf({})).toEqual({
+  expect(parseTestConfig({})).toEqual({
     rpcUrls: ["http://127.0.0.1:8545"],
     rpcQuorum: 1,
     contractAddress: "0x5fbdb2315678afecb367f032d93f642f64180aa3",
@@ -72,7 +72,7 @@ test("only the required variables are needed, and the others have defaults", () 
 });
 
 test("every variable is read into its config field", () => {
-  const config = configOf({
+  const config = parseTestConfig({
     RPC_URLS: "https://a:1, https://b/{key}/x,http://c?k={key}&l",
     RPC_KEYS: "b-1, c_2",
     RPC_PLAINTEXT: "allowed",
@@ -133,7 +133,7 @@ test("every variable is read into its config field", () => {
 });
 
 test("RPC_QUORUM defaults to a majority of the RPC endpoints", () => {
-  expect(configOf({ RPC_URLS: "https://a,https://b,https://c" }).rpcQuorum).toBe(2);
+  expect(parseTestConfig({ RPC_URLS: "https://a,https://b,https://c" }).rpcQuorum).toBe(2);
 });
 
 test("all problems are reported together, each with what was wrong and what was expected", () => {
@@ -144,7 +144,7 @@ test("all problems are reported together, each with what was wrong and what was 
     SUSPECT_AFTER_MS: "1000",
     HEARTBEAT_MSS: "50",
   };
-  expect(problemsOf(environment)).toEqual([
+  expect(configProblems(environment)).toEqual([
     "RPC_URLS: not set; expected one or more http URLs, separated by commas",
     'HTTP_PORT: expected a whole number from 1 to 65535, got "80a"',
     "SUSPECT_AFTER_MS: expected at least three times HEARTBEAT_MS, 1200, got 1000",
@@ -178,21 +178,23 @@ test.each([
   ["DURABILITY", "FSYNC", "fsync or none"],
   ["LOG_LEVEL", "loud", "debug or info or warn or error or silent"],
 ])("%s=%s is refused", (name, value, expected) => {
-  expect(problemsOf({ [name]: value })).toEqual([
+  expect(configProblems({ [name]: value })).toEqual([
     `${name}: expected ${expected}, got ${JSON.stringify(value)}`,
   ]);
 });
 
 test("TCB_POLICY accepts Intel's statuses except Revoked", () => {
-  expect(problemsOf({ TCB_POLICY: "UpToDate,Revoked" })[0]).toMatch(/^TCB_POLICY: expected some/);
+  expect(configProblems({ TCB_POLICY: "UpToDate,Revoked" })[0]).toMatch(
+    /^TCB_POLICY: expected some/,
+  );
 });
 
 test("CORS_ORIGINS accepts only origins in the form that browsers send", () => {
   const origins = ["https://app.example", "http://localhost:3000"];
-  const read = readConfig({ ...least, CORS_ORIGINS: origins.join(", ") });
+  const read = readConfig({ ...requiredVariables, CORS_ORIGINS: origins.join(", ") });
   expect(read).toMatchObject({ config: { corsOrigins: origins } });
   for (const wrong of ["*", "null", "https://app.example/", "app.example", "https://a.example,"]) {
-    expect(problemsOf({ CORS_ORIGINS: wrong })[0]).toMatch(
+    expect(configProblems({ CORS_ORIGINS: wrong })[0]).toMatch(
       /^CORS_ORIGINS: expected origins such as/,
     );
   }
@@ -211,14 +213,14 @@ test.each([
   ["IPFS_API_URL", "http://kubo:5001/hunter2"],
   ["DSTACK_SIMULATOR_ENDPOINT", "ws://user:hunter2@agent"],
 ])("the problem with %s does not repeat its value", (name, value) => {
-  const problems = problemsOf({ [name]: value });
+  const problems = configProblems({ [name]: value });
   expect(problems).toHaveLength(1);
   expect(problems[0]).toMatch(new RegExp(`^${name}: expected .*is set to is not shown$`));
   expect(problems.join()).not.toContain("hunter2");
 });
 
 test("an RPC quorum larger than the number of endpoints is refused", () => {
-  expect(problemsOf({ RPC_URLS: "https://a,https://b", RPC_QUORUM: "3" })).toEqual([
+  expect(configProblems({ RPC_URLS: "https://a,https://b", RPC_QUORUM: "3" })).toEqual([
     "RPC_QUORUM: expected at most the number of RPC_URLS, 2, got 3",
   ]);
 });
@@ -228,11 +230,11 @@ const secure = { ENDPOINT: "https://node.example" };
 
 test("TLS_CERT and TLS_KEY configure a certificate from files", () => {
   const kind = { kind: "files", certificate: "/cert.pem", key: "/key.pem" };
-  expect(configOf({ ...secure, ...files }).tls).toEqual(kind);
+  expect(parseTestConfig({ ...secure, ...files }).tls).toEqual(kind);
 });
 
 test("an https endpoint is allowed with TLS=off, for a proxy that terminates TLS", () => {
-  expect(configOf({ ...secure, TLS: "off" }).tls).toEqual({ kind: "off" });
+  expect(parseTestConfig({ ...secure, TLS: "off" }).tls).toEqual({ kind: "off" });
 });
 
 test.each<readonly [Readonly<Record<string, string>>, string]>([
@@ -255,23 +257,25 @@ test.each<readonly [Readonly<Record<string, string>>, string]>([
   ],
   [files, "ENDPOINT: expected an https URL, as TLS_CERT has this node speak TLS"],
 ])("conflicting TLS variables are refused: %j", (environment, problem) => {
-  expect(problemsOf(environment)).toEqual([problem]);
+  expect(configProblems(environment)).toEqual([problem]);
 });
 
 test("a problem with the chain's variables does not hide one with the TLS variables", () => {
-  const names = problemsOf({ RPC_QUORUM: "none", TLS_CERT: "/cert.pem" }).map(
+  const names = configProblems({ RPC_QUORUM: "none", TLS_CERT: "/cert.pem" }).map(
     (problem) => problem.split(":")[0],
   );
   expect(names).toEqual(["RPC_QUORUM", "TLS_KEY"]);
 });
 
 test("a long value is truncated in the error message", () => {
-  expect(problemsOf({ HTTP_PORT: "9".repeat(5_000) })[0]?.length).toBeLessThan(150);
+  expect(configProblems({ HTTP_PORT: "9".repeat(5_000) })[0]?.length).toBeLessThan(150);
 });
 
 test("an empty variable counts as unset", () => {
-  expect(configOf({ HTTP_PORT: "", PCCS_URL: "", REMOVE_AFTER_MS: "" })).toEqual(configOf({}));
-  expect(problemsOf({ ENDPOINT: "" })[0]).toMatch(/^ENDPOINT: not set; expected an http URL/);
+  expect(parseTestConfig({ HTTP_PORT: "", PCCS_URL: "", REMOVE_AFTER_MS: "" })).toEqual(
+    parseTestConfig({}),
+  );
+  expect(configProblems({ ENDPOINT: "" })[0]).toMatch(/^ENDPOINT: not set; expected an http URL/);
 });
 
 test.each([
@@ -284,11 +288,11 @@ test.each([
   ["SERVICE", "SERVICES"],
 ])(
   "%s may belong to another program, so the node starts and suggests %s in a warning",
-  (name, near) => {
-    const warnings = [`${name}: unknown variable; did you mean ${near}?`];
-    expect(readConfig({ ...least, [name]: "1" })).toMatchObject({ ok: true, warnings });
+  (name, suggestion) => {
+    const warnings = [`${name}: unknown variable; did you mean ${suggestion}?`];
+    expect(readConfig({ ...requiredVariables, [name]: "1" })).toMatchObject({ ok: true, warnings });
     // One that is missing may be the one that was mistyped.
-    expect(problemsOf({ ENDPOINT: undefined, [name]: "1" })).toEqual(
+    expect(configProblems({ ENDPOINT: undefined, [name]: "1" })).toEqual(
       expect.arrayContaining(warnings),
     );
   },
@@ -299,9 +303,9 @@ test.each([
   ["CHECKPOINT_INTERVAL", "CHECKPOINT_EVERY"],
   ["ANCHOR_INTERVAL_MS", "ANCHOR_EVERY_MS"],
   ["REMOVE_SILENT_MS", "REMOVE_AFTER_MS"],
-])("%s is unknown, and %s is suggested", (name, meant) => {
-  expect(problemsOf({ [name]: "1" })).toEqual([
-    `${name}: unknown variable; did you mean ${meant}?`,
+])("%s is unknown, and %s is suggested", (name, suggested) => {
+  expect(configProblems({ [name]: "1" })).toEqual([
+    `${name}: unknown variable; did you mean ${suggested}?`,
   ]);
 });
 
@@ -320,29 +324,32 @@ test("unrelated variables are ignored", () => {
     LANG: "C",
     XDG_DATA_DIRS: "/usr/share",
   };
-  expect(configOf(others)).toEqual(configOf({}));
+  expect(parseTestConfig(others)).toEqual(parseTestConfig({}));
 });
 
 test("DATABASE_PASSWORD is added to the database URL, whatever characters it contains", () => {
   const DATABASE_URL = "postgres://jobs@host/jobs?sslmode=verify-full";
-  const { databaseUrl } = configOf({ DATABASE_URL, DATABASE_PASSWORD: "a&host=b%20 +/@" });
+  const { databaseUrl } = parseTestConfig({ DATABASE_URL, DATABASE_PASSWORD: "a&host=b%20 +/@" });
   expect(new Client({ connectionString: databaseUrl ?? "" })).toMatchObject({
     user: "jobs",
     password: "a&host=b%20 +/@",
     host: "host",
     database: "jobs",
   });
-  expect(configOf({ DATABASE_URL }).databaseUrl).toBe(DATABASE_URL);
-  expect(configOf({ DATABASE_PASSWORD: "hunter2" }).databaseUrl).toBe(null);
+  expect(parseTestConfig({ DATABASE_URL }).databaseUrl).toBe(DATABASE_URL);
+  expect(parseTestConfig({ DATABASE_PASSWORD: "hunter2" }).databaseUrl).toBe(null);
 });
 
 test("REPUTATION_BOOK is an address on the cluster's chain or on another chain", () => {
   const REPUTATION_BOOK = `0x${"aB".repeat(20)}`;
   const address = REPUTATION_BOOK.toLowerCase();
-  expect(configOf({ REPUTATION_BOOK }).reputationBook).toEqual({ address, rpcUrls: undefined });
+  expect(parseTestConfig({ REPUTATION_BOOK }).reputationBook).toEqual({
+    address,
+    rpcUrls: undefined,
+  });
   const RPC_URLS = "https://a/{key}";
   const REPUTATION_RPC_URLS = "https://b/{key},https://c";
-  const { rpcUrls, reputationBook } = configOf({
+  const { rpcUrls, reputationBook } = parseTestConfig({
     REPUTATION_BOOK,
     RPC_URLS,
     REPUTATION_RPC_URLS,
@@ -350,7 +357,7 @@ test("REPUTATION_BOOK is an address on the cluster's chain or on another chain",
   });
   expect(rpcUrls).toEqual(["https://a/first"]);
   expect(reputationBook).toEqual({ address, rpcUrls: ["https://b/second", "https://c"] });
-  expect(problemsOf({ REPUTATION_RPC_URLS: "http://b.example/{key}" })).toEqual([
+  expect(configProblems({ REPUTATION_RPC_URLS: "http://b.example/{key}" })).toEqual([
     "RPC_KEYS: expected one for each {key} in RPC_URLS and REPUTATION_RPC_URLS, 1, got 0",
     "REPUTATION_RPC_URLS: expected REPUTATION_BOOK beside it, the contract's address",
     "REPUTATION_RPC_URLS: entry 1 is plain http to another machine; expected https, or RPC_PLAINTEXT=allowed",
@@ -358,30 +365,33 @@ test("REPUTATION_BOOK is an address on the cluster's chain or on another chain",
 });
 
 test("ROOT_PASSWORD accepts a hash or none, but never a plaintext password", () => {
-  const rootOf = (ROOT_PASSWORD: string) => readConfig({ ...least, ROOT_PASSWORD });
+  const readRootPassword = (ROOT_PASSWORD: string) =>
+    readConfig({ ...requiredVariables, ROOT_PASSWORD });
   const hash = `scrypt:${"ab".repeat(16)}:${"cd".repeat(32)}`;
-  expect(rootOf(hash)).toMatchObject({ config: { rootPassword: hash } });
-  expect(rootOf("none")).toMatchObject({ config: { rootPassword: "" } });
-  expect(rootOf("hunter2")).toMatchObject({ problems: [expect.stringContaining("ROOT_PASSWORD")] });
+  expect(readRootPassword(hash)).toMatchObject({ config: { rootPassword: hash } });
+  expect(readRootPassword("none")).toMatchObject({ config: { rootPassword: "" } });
+  expect(readRootPassword("hunter2")).toMatchObject({
+    problems: [expect.stringContaining("ROOT_PASSWORD")],
+  });
 });
 
 test("PCCS_CERTIFICATE accepts any certificate, even one that is not a CA", async () => {
   const { certificate } = await createTlsIdentity("pccs.example");
-  const read = (PCCS_CERTIFICATE: string) => readConfig({ ...least, PCCS_CERTIFICATE });
+  const read = (PCCS_CERTIFICATE: string) => readConfig({ ...requiredVariables, PCCS_CERTIFICATE });
   expect(read(certificate)).toMatchObject({ ok: true, config: { pccsCertificate: certificate } });
   const problems = [expect.stringMatching(/^PCCS_CERTIFICATE: expected a certificate/)];
   expect(read("pccs.pem")).toMatchObject({ ok: false, problems });
 });
 
 test("CLIENT_CA accepts a certificate as PEM or as bare base64", () => {
-  const authorityOf = (CLIENT_CA: string) =>
-    readConfig({ ...least, ...secure, TLS: "attested", CLIENT_CA });
+  const readClientCa = (CLIENT_CA: string) =>
+    readConfig({ ...requiredVariables, ...secure, TLS: "attested", CLIENT_CA });
   const [, base64 = ""] = /-----\n([^-]*)/.exec(intelRoot) ?? [];
   const expected = { ok: true, config: { clientAuthority: intelRoot } };
-  expect(authorityOf(intelRoot)).toMatchObject(expected);
-  expect(authorityOf(base64.replaceAll("\n", ""))).toMatchObject(expected);
+  expect(readClientCa(intelRoot)).toMatchObject(expected);
+  expect(readClientCa(base64.replaceAll("\n", ""))).toMatchObject(expected);
   const problems = [expect.stringMatching(/^CLIENT_CA: expected an authority's certificate/)];
   for (const other of ["ca.pem", "MIIB", `${intelRoot}${intelRoot}`]) {
-    expect(authorityOf(other)).toMatchObject({ ok: false, problems });
+    expect(readClientCa(other)).toMatchObject({ ok: false, problems });
   }
 });

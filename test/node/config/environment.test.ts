@@ -9,32 +9,33 @@ import { parse } from "yaml";
 import { readConfig, variableNames } from "../../../node/src/config/config.ts";
 import { hostSettableVariables } from "../../../node/src/config/hostVariables.ts";
 
-const textOf = (path: string) => readFileSync(join(import.meta.dirname, "../../..", path), "utf8");
+const readRepoFile = (path: string) =>
+  readFileSync(join(import.meta.dirname, "../../..", path), "utf8");
 const sorted = (names: readonly string[]) => [...names].sort();
-const namesIn = (cell: string) =>
+const findVariableNames = (cell: string) =>
   [...cell.matchAll(/`([A-Z][A-Z_]+)`/g)].map(([, name = ""]) => name);
 
-function sectionOf(path: string, heading: string): string {
-  const [, from = ""] = textOf(path).split(`\n${heading}\n`);
+function readSection(path: string, heading: string): string {
+  const [, from = ""] = readRepoFile(path).split(`\n${heading}\n`);
   return from.split(/\n##/)[0] ?? "";
 }
 
-const page = textOf("docs/configuration.md");
+const page = readRepoFile("docs/configuration.md");
 const introduction = page.slice(0, page.indexOf("\n## "));
 /** Name, meaning and default of each row. */
 const documented = page
   .split("\n")
   .filter((line) => line.startsWith("| `"))
   .map((line) => line.slice(2, -2).split(" | "));
-const threatsTo = (heading: string) =>
-  sectionOf("docs/security.md", heading)
+const variablesInSection = (heading: string) =>
+  readSection("docs/security.md", heading)
     .split("\n")
     .filter((line) => line.startsWith("| `"))
-    .flatMap((line) => namesIn(line.split(" | ")[0] ?? ""));
-const container = parse(textOf("compose/dstack.yaml")).services.node.environment as Readonly<
+    .flatMap((line) => findVariableNames(line.split(" | ")[0] ?? ""));
+const container = parse(readRepoFile("compose/dstack.yaml")).services.node.environment as Readonly<
   Record<string, string>
 >;
-const isOpen = (value: string) => value.includes("$");
+const isHostSettable = (value: string) => value.includes("$");
 const required = {
   RPC_URLS: "https://a",
   CONTRACT_ADDRESS: `0x${"5f".repeat(20)}`,
@@ -43,21 +44,23 @@ const required = {
 };
 
 test("the docs list every variable once, with its actual default", () => {
-  expect(sorted(documented.flatMap(([names = ""]) => namesIn(names)))).toEqual(
+  expect(sorted(documented.flatMap(([names = ""]) => findVariableNames(names)))).toEqual(
     sorted(variableNames),
   );
   const defaults = documented.flatMap(([names = "", , cell = ""]) => {
     const literals = cell.split(", ").map((each) => /^`(.+)`$|^(\d+)$/.exec(each)?.slice(1));
-    return namesIn(names).map((name, at) => [name, literals[at]?.join("")] as const);
+    return findVariableNames(names).map((name, at) => [name, literals[at]?.join("")] as const);
   });
-  const told = defaults.filter(([, value]) => value !== undefined);
-  expect(told.length).toBeGreaterThan(variableNames.length / 3);
-  expect(readConfig({ ...Object.fromEntries(told), ...required })).toEqual(readConfig(required));
+  const documentedDefaults = defaults.filter(([, value]) => value !== undefined);
+  expect(documentedDefaults.length).toBeGreaterThan(variableNames.length / 3);
+  expect(readConfig({ ...Object.fromEntries(documentedDefaults), ...required })).toEqual(
+    readConfig(required),
+  );
 });
 
 test("the measured compose file has every variable, with the node's own defaults", () => {
   expect(sorted(Object.keys(container))).toEqual(sorted(variableNames));
-  const literals = Object.entries(container).filter(([, value]) => !isOpen(value));
+  const literals = Object.entries(container).filter(([, value]) => !isHostSettable(value));
   const own = {
     DATA_DIR: "/data",
     PEER_PORT: "8181",
@@ -74,14 +77,14 @@ test("the measured compose file has every variable, with the node's own defaults
 });
 
 test("the measured compose file leaves exactly the allowed variables to the host", () => {
-  const open = Object.keys(container).filter((name) => isOpen(container[name] ?? ""));
+  const open = Object.keys(container).filter((name) => isHostSettable(container[name] ?? ""));
   expect(open).toEqual(hostSettableVariables);
-  expect(namesIn(introduction)).toEqual(hostSettableVariables);
+  expect(findVariableNames(introduction)).toEqual(hostSettableVariables);
 });
 
 test("the security page describes the threat from a host for every variable", () => {
-  const left = threatsTo("### What the host chooses");
-  const fixed = threatsTo("### What the compose file fixes");
+  const left = variablesInSection("### What the host chooses");
+  const fixed = variablesInSection("### What the compose file fixes");
   expect(left).toEqual(hostSettableVariables);
   expect(sorted([...left, ...fixed])).toEqual(sorted(variableNames));
 });

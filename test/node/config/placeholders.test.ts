@@ -4,7 +4,7 @@ import { readConfig } from "../../../node/src/config/config.ts";
 import { fillPlaceholders, hostPattern } from "../../../node/src/config/placeholders.ts";
 
 const ids = { instanceId: "ab".repeat(20), appId: "cd".repeat(20) };
-const byGateway = {
+const gatewayEnvironment = {
   RPC_URLS: "https://a",
   CONTRACT_ADDRESS: `0x${"5f".repeat(20)}`,
   GATEWAY_DOMAIN: "gw-1.example",
@@ -12,13 +12,13 @@ const byGateway = {
   PEER_ENDPOINT: "{appId}-{instanceId}.{gatewayDomain}:443",
 };
 
-function problemsOf(environment: Readonly<Record<string, string>>): readonly string[] {
-  const read = readConfig({ ...byGateway, ...environment });
+function configProblems(environment: Readonly<Record<string, string>>): readonly string[] {
+  const read = readConfig({ ...gatewayEnvironment, ...environment });
   return read.ok ? [] : read.problems;
 }
 
 test("placeholders in a node's addresses are filled with its ids and its gateway's domain", () => {
-  const read = readConfig(byGateway);
+  const read = readConfig(gatewayEnvironment);
   const { endpoint, peerEndpoint } = read.ok ? read.config : expect.unreachable();
   expect(fillPlaceholders(endpoint, ids)).toBe(`https://${ids.instanceId}-8080s.gw-1.example`);
   expect(fillPlaceholders(peerEndpoint, ids)).toBe(
@@ -28,24 +28,24 @@ test("placeholders in a node's addresses are filled with its ids and its gateway
 
 test("an unknown placeholder is reported together with the valid ones", () => {
   const known = "expected {instanceId} or {appId} or {gatewayDomain}";
-  expect(problemsOf({ ENDPOINT: "https://{instanceid}.{gatewayDomain}" })).toEqual([
+  expect(configProblems({ ENDPOINT: "https://{instanceid}.{gatewayDomain}" })).toEqual([
     `ENDPOINT: has {instanceid}, which nothing fills; ${known}`,
   ]);
-  expect(problemsOf({ PEER_ENDPOINT: "{}:443" })).toEqual([
+  expect(configProblems({ PEER_ENDPOINT: "{}:443" })).toEqual([
     `PEER_ENDPOINT: has {}, which nothing fills; ${known}`,
   ]);
-  expect(problemsOf({ GATEWAY_DOMAIN: "", PEER_ENDPOINT: "a:1" })).toEqual([
+  expect(configProblems({ GATEWAY_DOMAIN: "", PEER_ENDPOINT: "a:1" })).toEqual([
     "GATEWAY_DOMAIN: not set; expected a domain, as ENDPOINT has {gatewayDomain}",
   ]);
-  expect(problemsOf({ GATEWAY_DOMAIN: "https://gw.example" })).toEqual([
+  expect(configProblems({ GATEWAY_DOMAIN: "https://gw.example" })).toEqual([
     expect.stringMatching(/^GATEWAY_DOMAIN: expected a domain name .*, got "https/),
   ]);
 });
 
 test("an address that will be too long for the contract once its ids are filled in is refused", () => {
   const endpoint = (letters: number) => `https://{instanceId}.${"a".repeat(letters)}`;
-  expect(problemsOf({ ENDPOINT: endpoint(256 - 49) })).toEqual([]);
-  expect(problemsOf({ ENDPOINT: endpoint(256 - 48) })).toEqual([
+  expect(configProblems({ ENDPOINT: endpoint(256 - 49) })).toEqual([]);
+  expect(configProblems({ ENDPOINT: endpoint(256 - 48) })).toEqual([
     expect.stringMatching(/^ENDPOINT: expected an http URL/),
   ]);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { chooseQuotas, type Resources } from "../../../node/src/config/quotas.ts";
 import { mebibyte, readSize } from "../../../node/src/config/sizes.ts";
-import { configOf, problemsOf } from "./support.ts";
+import { configProblems, parseTestConfig } from "./support.ts";
 
 const gibibyte = 1_024 * mebibyte;
 const large: Resources = {
@@ -10,8 +10,8 @@ const large: Resources = {
   heapLimitBytes: 4 * gibibyte,
   diskBytes: 20e9,
 };
-const quotasOf = (resources: Partial<Resources>, variables: Record<string, string> = {}) =>
-  chooseQuotas(configOf(variables), { ...large, ...resources });
+const computeQuotas = (resources: Partial<Resources>, variables: Record<string, string> = {}) =>
+  chooseQuotas(parseTestConfig(variables), { ...large, ...resources });
 
 test.each<readonly [string, Partial<Resources>, number]>([
   ["the container's limit", { containerBytes: 2 * gibibyte }, 451],
@@ -28,12 +28,12 @@ test.each<readonly [string, Partial<Resources>, number]>([
   ["a floor in a small container", { containerBytes: 256 * mebibyte }, 32],
   ["a small heap below the floor", { heapLimitBytes: 50 * mebibyte }, 20],
 ])("the memory quota follows %s", (_title, resources, mebibytes) => {
-  expect(Math.floor(quotasOf(resources).memoryBytes / mebibyte)).toBe(mebibytes);
+  expect(Math.floor(computeQuotas(resources).memoryBytes / mebibyte)).toBe(mebibytes);
 });
 
 test("the disk quota is a quarter of the file system, and unlimited if that has no size", () => {
-  expect(quotasOf({})).toMatchObject({ diskBytes: 5e9, warnings: [] });
-  expect(quotasOf({ diskBytes: 0 }).diskBytes).toBe(Number.POSITIVE_INFINITY);
+  expect(computeQuotas({})).toMatchObject({ diskBytes: 5e9, warnings: [] });
+  expect(computeQuotas({ diskBytes: 0 }).diskBytes).toBe(Number.POSITIVE_INFINITY);
 });
 
 test.each([
@@ -41,29 +41,31 @@ test.each([
   [1_024, 16],
   [1_536, 48],
   [4_096, 64],
-])("a node with %d MiB keeps %d MiB of log for members that lag", (limit, kept) => {
-  expect(quotasOf({ containerBytes: limit * mebibyte }).logBytes).toBe(kept * mebibyte);
+])("a node with %d MiB keeps %d MiB of log for members that lag", (limit, logMebibytes) => {
+  expect(computeQuotas({ containerBytes: limit * mebibyte }).logBytes).toBe(
+    logMebibytes * mebibyte,
+  );
 });
 
 test("configured quotas replace the defaults", () => {
-  const quotas = quotasOf({}, { STORE_MEMORY_QUOTA: "100MiB", STORE_DISK_QUOTA: "2g" });
+  const quotas = computeQuotas({}, { STORE_MEMORY_QUOTA: "100MiB", STORE_DISK_QUOTA: "2g" });
   expect(quotas).toMatchObject({ memoryBytes: 100 * mebibyte, diskBytes: 2 * gibibyte });
 });
 
 test("an unsafe memory quota is refused with the reason, and the size that it names is accepted", () => {
   const limited = { containerBytes: 2 * gibibyte };
-  expect(() => quotasOf(limited, { STORE_MEMORY_QUOTA: "452MiB" })).toThrow(
+  expect(() => computeQuotas(limited, { STORE_MEMORY_QUOTA: "452MiB" })).toThrow(
     "STORE_MEMORY_QUOTA: expected at most 451MiB, got 452MiB. With 2048MiB of memory",
   );
-  expect(quotasOf(limited, { STORE_MEMORY_QUOTA: "451MiB" }).memoryBytes).toBe(451 * mebibyte);
-  expect(() => quotasOf({}, { STORE_MEMORY_QUOTA: "2g" })).toThrow("--max-old-space-size");
+  expect(computeQuotas(limited, { STORE_MEMORY_QUOTA: "451MiB" }).memoryBytes).toBe(451 * mebibyte);
+  expect(() => computeQuotas({}, { STORE_MEMORY_QUOTA: "2g" })).toThrow("--max-old-space-size");
 });
 
 test("too little memory, and a disk quota that may not fit, give warnings", () => {
-  expect(quotasOf({ containerBytes: 512 * mebibyte }).warnings).toEqual([
+  expect(computeQuotas({ containerBytes: 512 * mebibyte }).warnings).toEqual([
     expect.stringContaining("at least 1024MiB"),
   ]);
-  expect(quotasOf({}, { STORE_DISK_QUOTA: "6GB" })).toMatchObject({
+  expect(computeQuotas({}, { STORE_DISK_QUOTA: "6GB" })).toMatchObject({
     diskBytes: 6e9,
     warnings: [expect.stringContaining("over a quarter of the disk")],
   });
@@ -86,7 +88,7 @@ test.each([
 test.each(["-1g", "1.5", "g", "1e9", "2gigs", "1,5g", "50%", "99999999t", "512", "0"])(
   "%s is refused as a quota",
   (value) => {
-    expect(problemsOf({ STORE_DISK_QUOTA: value })).toEqual([
+    expect(configProblems({ STORE_DISK_QUOTA: value })).toEqual([
       `STORE_DISK_QUOTA: expected a size of at least 1MiB, such as 512MiB, 2g or a number of bytes, got "${value}"`,
     ]);
   },

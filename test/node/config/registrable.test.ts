@@ -1,4 +1,4 @@
-/** The contract must register every endpoint with which a node starts. Both are asked here. */
+/** The contract must accept every endpoint that a node starts with. These tests check both. */
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createContractCalls } from "../../../node/src/chain/contract/calls.ts";
@@ -24,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => anvil?.stop());
 
-function starts({ endpoint, peerEndpoint }: typeof good): boolean {
+function nodeAccepts({ endpoint, peerEndpoint }: typeof good): boolean {
   return readConfig({
     RPC_URLS: "http://127.0.0.1:8545",
     CONTRACT_ADDRESS: `0x${"44".repeat(20)}`,
@@ -34,15 +34,18 @@ function starts({ endpoint, peerEndpoint }: typeof good): boolean {
 }
 
 /** The contract checks endpoints before the key's proof, which is not valid here. */
-async function registers(endpoints: typeof good): Promise<boolean> {
+async function contractAccepts(endpoints: typeof good): Promise<boolean> {
   const bytes = (length: number) => `0x${"01".repeat(length)}`;
   const keys = { derivedPublicKey: bytes(64), appPublicKey: bytes(64) };
   const proof = { ...keys, appSignature: bytes(65), kmsSignature: bytes(65) };
   let refusal = "";
   const calls = createContractCalls(async ({ data }) => {
     const call = { from: wallet, to: contract, data };
-    const asked = createRpcEndpoint(anvil.url, 0, patienceMs).call("eth_call", [call, "latest"]);
-    refusal = await asked.then(
+    const simulation = createRpcEndpoint(anvil.url, 0, patienceMs).call("eth_call", [
+      call,
+      "latest",
+    ]);
+    refusal = await simulation.then(
       () => "none",
       (error) => revertText((error as RpcRefusal).revertData ?? ""),
     );
@@ -60,11 +63,11 @@ test.each([
   ["http://[::1]:8081", false],
   ["http://cluster_node_1:8081", false],
   [`http://${"a".repeat(250)}`, false],
-])("a node with ENDPOINT=%s starts, and is registered: %s", async (endpoint, both) => {
-  expect([starts({ ...good, endpoint }), await registers({ ...good, endpoint })]).toEqual([
-    both,
-    both,
-  ]);
+])("a node with ENDPOINT=%s starts, and is registered: %s", async (endpoint, isAccepted) => {
+  expect([
+    nodeAccepts({ ...good, endpoint }),
+    await contractAccepts({ ...good, endpoint }),
+  ]).toEqual([isAccepted, isAccepted]);
 });
 
 test("the node and the contract accept the same endpoints", async () => {
@@ -75,10 +78,10 @@ test("the node and the contract accept the same endpoints", async () => {
       const { origin } = URL.parse(`https://${text}`) ?? {};
       if (origin !== undefined) {
         const endpoints = { ...good, endpoint: origin };
-        expect(starts(endpoints)).toBe(await registers(endpoints));
+        expect(nodeAccepts(endpoints)).toBe(await contractAccepts(endpoints));
       }
       const peer = { ...good, peerEndpoint: `${text}:1` };
-      if (starts(peer)) expect(await registers(peer)).toBe(true);
+      if (nodeAccepts(peer)) expect(await contractAccepts(peer)).toBe(true);
     }),
     { numRuns: 200 },
   );

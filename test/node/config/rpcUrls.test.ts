@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { readConfig } from "../../../node/src/config/config.ts";
-import { configOf, least, problemsOf } from "./support.ts";
+import { configProblems, parseTestConfig, requiredVariables } from "./support.ts";
 
 const misplaced =
   "braces out of place; expected {key} as a whole segment of the path or a whole value of the query";
@@ -24,13 +24,13 @@ test.each([
   ["https://a/#/{key}", 1, `has ${misplaced}`],
   ["https://a/{KEY}", 1, `has ${misplaced}`],
 ])("%s is refused: entry %i %s", (urls, entry, problem) => {
-  const problems = problemsOf({ RPC_URLS: urls });
+  const problems = configProblems({ RPC_URLS: urls });
   expect(problems[0]).toBe(`RPC_URLS: entry ${entry} ${problem}`);
   expect(problems.join()).not.toContain("hunter2");
 });
 
 test("every invalid entry is reported", () => {
-  expect(problemsOf({ RPC_URLS: "a,https://b,ws://c" })).toEqual([
+  expect(configProblems({ RPC_URLS: "a,https://b,ws://c" })).toEqual([
     "RPC_URLS: entry 1 does not begin with http:// or https://",
     "RPC_URLS: entry 3 is a WebSocket's URL; expected http:// or https://",
   ]);
@@ -47,22 +47,22 @@ test.each([
   ["http://127.0.0.1:8545", "http://[::1]:8545"],
   ["http://127.0.0.1:80", "http://[::ffff:127.0.0.1]"],
 ])("the same host is refused twice, however it is spelled: %s and %s", (one, other) => {
-  expect(problemsOf({ RPC_URLS: `https://z,${one},${other}` })).toEqual([
+  expect(configProblems({ RPC_URLS: `https://z,${one},${other}` })).toEqual([
     "RPC_URLS: entry 3 leads to the same host as entry 2; expected a host for each",
   ]);
 });
 
 test("different loopback ports count as different endpoints", () => {
   const urls = ["http://127.0.0.1:1", "http://127.0.0.1:2", "http://localhost:3"];
-  expect(configOf({ RPC_URLS: urls.join() }).rpcUrls).toEqual(urls);
+  expect(parseTestConfig({ RPC_URLS: urls.join() }).rpcUrls).toEqual(urls);
 });
 
 test("plain http to another machine needs RPC_PLAINTEXT=allowed", () => {
   const RPC_URLS = "http://127.0.0.1:1,http://chain:8545";
-  expect(problemsOf({ RPC_URLS })).toEqual([
+  expect(configProblems({ RPC_URLS })).toEqual([
     "RPC_URLS: entry 2 is plain http to another machine; expected https, or RPC_PLAINTEXT=allowed",
   ]);
-  expect(configOf({ RPC_URLS, RPC_PLAINTEXT: "allowed" }).rpcUrls).toHaveLength(2);
+  expect(parseTestConfig({ RPC_URLS, RPC_PLAINTEXT: "allowed" }).rpcUrls).toHaveLength(2);
 });
 
 test.each([
@@ -70,7 +70,7 @@ test.each([
   ["https://a/{key}/{key},https://b/{key}", "hunter2,hunter2", "3, got 2"],
   ["https://a", "hunter2", "0, got 1"],
 ])("%s needs one key for each placeholder", (RPC_URLS, RPC_KEYS, counts) => {
-  expect(problemsOf({ RPC_URLS, RPC_KEYS })).toEqual([
+  expect(configProblems({ RPC_URLS, RPC_KEYS })).toEqual([
     `RPC_KEYS: expected one for each {key} in RPC_URLS, ${counts}`,
   ]);
 });
@@ -89,23 +89,23 @@ const templates = fc
   .map(([path, query]) => `https://user@a.example:1/${path.join("/")}${query}`);
 
 test("keys change nothing in a URL except their placeholders", () => {
-  let taken = 0;
+  let acceptedCount = 0;
   fc.assert(
-    fc.property(templates, keys, (template, given) => {
-      const used = given.slice(0, template.split("{key}").length - 1);
+    fc.property(templates, keys, (template, candidateKeys) => {
+      const used = candidateKeys.slice(0, template.split("{key}").length - 1);
       const RPC_KEYS = used.join();
-      const read = readConfig({ ...least, RPC_URLS: template, RPC_KEYS });
+      const read = readConfig({ ...requiredVariables, RPC_URLS: template, RPC_KEYS });
       if (!read.ok) return;
-      taken += 1;
+      acceptedCount += 1;
       const [url = ""] = read.config.rpcUrls;
-      const left = used.values();
-      const said = new URL(template.replaceAll("{key}", "KEY"));
-      expect(new URL(url).origin).toBe(said.origin);
+      const remainingKeys = used.values();
+      const templateUrl = new URL(template.replaceAll("{key}", "KEY"));
+      expect(new URL(url).origin).toBe(templateUrl.origin);
       // Path segments that the template itself removes with `..` are missing in both.
-      const marked = template.replaceAll("{key}", () => `~${left.next().value?.trim()}~`);
+      const marked = template.replaceAll("{key}", () => `~${remainingKeys.next().value?.trim()}~`);
       expect(new URL(url).href).toBe(new URL(marked).href.replaceAll("~", ""));
     }),
     { numRuns: 1_000 },
   );
-  expect(taken).toBeGreaterThan(300);
+  expect(acceptedCount).toBeGreaterThan(300);
 });

@@ -3,20 +3,20 @@ import { readConfig } from "../../../node/src/config/config.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
-export const least = {
+export const requiredVariables = {
   RPC_URLS: "http://127.0.0.1:8545",
   CONTRACT_ADDRESS: "0x5FbDB2315678afecb367f032d93F642f64180aa3",
   ENDPOINT: "http://127.0.0.1:8081",
   PEER_ENDPOINT: "127.0.0.1:8181",
 };
 
-export function configOf(environment: Variables) {
-  const read = readConfig({ ...least, ...environment });
+export function parseTestConfig(environment: Variables) {
+  const read = readConfig({ ...requiredVariables, ...environment });
   if (!read.ok) throw new Error(read.problems.join("\n"));
   return read.config;
 }
 
-export function problemsOf(environment: Variables): readonly string[] {
-  const read = readConfig({ ...least, ...environment });
+export function configProblems(environment: Variables): readonly string[] {
+  const read = readConfig({ ...requiredVariables, ...environment });
   return read.ok ? [] : read.problems;
 }

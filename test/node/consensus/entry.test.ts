@@ -2,18 +2,18 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Body, makeEntry, readEntry } from "../../../node/src/consensus/state/entry.ts";
 import { hash, noHash, term } from "../../../node/src/consensus/state/ids.ts";
-import { bootOf, rosterOfBoots, sha256, termStart } from "./support.ts";
+import { makeBoot, makeRoster, sha256, termStart } from "./support.ts";
 
 const uint48 = fc.integer({ min: 0, max: 2 ** 48 - 1 });
 const slots = fc.uniqueArray(fc.integer({ min: 0, max: 8 }), { maxLength: 9 });
 const bodies: fc.Arbitrary<Body> = fc.oneof(
   fc.uint8Array({ maxLength: 300 }).map((payload) => ({ kind: "command", payload }) as const),
   fc.integer({ min: 0, max: 8 }).map((slot) => {
-    const { member, bootKey } = bootOf(slot, 2);
+    const { member, bootKey } = makeBoot(slot, 2);
     return { kind: "rejoin", member, bootKey } as const;
   }),
   fc.record({ slots, cold: fc.boolean() }).map(({ slots: taken, cold }) => {
-    const roster = rosterOfBoots(taken.map((slot) => bootOf(slot)));
+    const roster = makeRoster(taken.map((slot) => makeBoot(slot)));
     return termStart(roster, { cold });
   }),
 );

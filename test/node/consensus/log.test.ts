@@ -15,26 +15,26 @@ import {
   sliceEntries,
   truncate,
 } from "../../../node/src/consensus/state/log.ts";
-import { chain, command } from "./support.ts";
+import { command, makeEntries } from "./support.ts";
 
 /** The plain model: the position before the log, and an array. */
-type Plain = { readonly before: Log["before"]; readonly entries: readonly Entry[] };
-type Pair = { readonly log: Log; readonly plain: Plain };
+type Model = { readonly before: Log["before"]; readonly entries: readonly Entry[] };
+type Pair = { readonly log: Log; readonly plain: Model };
 
-const positionOf = ({ index, term: inTerm, hash }: Entry) => ({ index, term: inTerm, hash });
-const lastOf = ({ before, entries }: Plain) => {
+const toPosition = ({ index, term: inTerm, hash }: Entry) => ({ index, term: inTerm, hash });
+const getLastPosition = ({ before, entries }: Model) => {
   const last = entries.at(-1);
-  return last === undefined ? before : positionOf(last);
+  return last === undefined ? before : toPosition(last);
 };
 
-type Act =
+type Operation =
   | { readonly kind: "append"; readonly count: number; readonly payload: number }
   | { readonly kind: "truncate" | "compact"; readonly share: number }
-  /** Continues from the log as it was that many acts ago: older values must not have changed. */
+  /** Continues from the log as it was that many operations ago: older values must not have changed. */
   | { readonly kind: "return"; readonly acts: number };
 
 const share = fc.double({ min: 0, max: 1, noNaN: true });
-const acts: fc.Arbitrary<readonly Act[]> = fc.array(
+const operations: fc.Arbitrary<readonly Operation[]> = fc.array(
   fc.oneof(
     fc.record({
       kind: fc.constant("append" as const),
@@ -47,33 +47,37 @@ const acts: fc.Arbitrary<readonly Act[]> = fc.array(
   { maxLength: 30 },
 );
 
-function play(history: readonly Pair[], act: Act): Pair {
+function applyOperation(history: readonly Pair[], operation: Operation): Pair {
   const { log, plain } = history.at(-1) as Pair;
-  if (act.kind === "return") return history[Math.max(history.length - act.acts, 0)] as Pair;
-  if (act.kind === "append") {
-    const bodies = Array.from({ length: act.count }, () => [1, command(act.payload)] as const);
-    const fresh = chain(bodies, lastOf(plain));
+  if (operation.kind === "return")
+    return history[Math.max(history.length - operation.acts, 0)] as Pair;
+  if (operation.kind === "append") {
+    const bodies = Array.from(
+      { length: operation.count },
+      () => [1, command(operation.payload)] as const,
+    );
+    const fresh = makeEntries(bodies, getLastPosition(plain));
     return { log: append(log, fresh), plain: { ...plain, entries: [...plain.entries, ...fresh] } };
   }
-  const kept = Math.round(act.share * plain.entries.length);
-  const index = plain.before.index + kept;
-  if (act.kind === "truncate") {
-    const entries = plain.entries.slice(0, kept);
+  const keptCount = Math.round(operation.share * plain.entries.length);
+  const index = plain.before.index + keptCount;
+  if (operation.kind === "truncate") {
+    const entries = plain.entries.slice(0, keptCount);
     return { log: truncate(log, index), plain: { ...plain, entries } };
   }
-  const before = lastOf({ ...plain, entries: plain.entries.slice(0, kept) });
-  return { log: compact(log, index), plain: { before, entries: plain.entries.slice(kept) } };
+  const before = getLastPosition({ ...plain, entries: plain.entries.slice(0, keptCount) });
+  return { log: compact(log, index), plain: { before, entries: plain.entries.slice(keptCount) } };
 }
 
 function expectEqual({ log, plain }: Pair): void {
   const { before, entries } = plain;
   expect(log.before).toEqual(before);
-  expect(log.last).toEqual(lastOf(plain));
+  expect(log.last).toEqual(getLastPosition(plain));
   for (let index = before.index - 1; index <= before.index + entries.length + 2; index += 1) {
     const entry = entries[index - before.index - 1];
     expect(entryAt(log, index)).toBe(entry);
     const position =
-      index === before.index ? before : entry === undefined ? null : positionOf(entry);
+      index === before.index ? before : entry === undefined ? null : toPosition(entry);
     expect(positionAt(log, index)).toEqual(position);
     if (index < before.index) continue;
     expect(sliceEntries(log, index, log.last.index)).toEqual(entries.slice(index - before.index));
@@ -82,9 +86,9 @@ function expectEqual({ log, plain }: Pair): void {
 
 test("a log and all its earlier versions match a plain array", () => {
   fc.assert(
-    fc.property(acts, (played) => {
+    fc.property(operations, (sequence) => {
       const history: Pair[] = [{ log: logAfter(origin), plain: { before: origin, entries: [] } }];
-      for (const act of played) history.push(play(history, act));
+      for (const operation of sequence) history.push(applyOperation(history, operation));
       for (const pair of history) expectEqual(pair);
     }),
     { numRuns: 300 },
@@ -92,7 +96,7 @@ test("a log and all its earlier versions match a plain array", () => {
 });
 
 test("a batch holds as many entries as fit, and one at least", () => {
-  const entries = chain([
+  const entries = makeEntries([
     [1, command(1, 2, 3)],
     [1, command(4)],
     [1, command(5, 6)],

@@ -17,14 +17,14 @@ const hashes = Array.from({ length: 130 }, (_, index) => sha256(Buffer.from(`ent
 const hashesUpTo = (size: number): Hash[] => hashes.slice(0, size);
 
 /** The path as computed by a replica whose log begins after entry `before`. */
-function keptPath(place: { index: number; size: number }, before: number): readonly Hash[] {
-  const entries = hashesUpTo(place.size);
+function computePath(position: { index: number; size: number }, before: number): readonly Hash[] {
+  const entries = hashesUpTo(position.size);
   const frontier = extend(emptyFrontier, entries.slice(0, before), tree);
   const hashAt = (index: number): Hash => {
     expect(index).toBeGreaterThan(before);
     return entries[index - 1] as Hash;
   };
-  return inclusionPath(place, createSubtreeLookup(frontier, hashAt, tree), tree);
+  return inclusionPath(position, createSubtreeLookup(frontier, hashAt, tree), tree);
 }
 
 test("the frontier's root equals the RFC 9162 tree head at every size", () => {
@@ -40,7 +40,7 @@ test("an empty tree has no root", () => {
   expect(rootOf(emptyFrontier, tree)).toBeNull();
 });
 
-const places = fc
+const positions = fc
   .integer({ min: 1, max: sizeMax })
   .chain((size) => fc.tuple(fc.constant(size), fc.integer({ min: 1, max: size })))
   .chain(([size, index]) =>
@@ -53,10 +53,10 @@ const places = fc
 
 test("the path of any entry kept proves the root, wherever the log begins", () => {
   fc.assert(
-    fc.property(places, ({ size, index, before }) => {
+    fc.property(positions, ({ size, index, before }) => {
       const entries = hashesUpTo(size);
       const entryHash = entries[index - 1] as Hash;
-      const path = keptPath({ index, size }, before);
+      const path = computePath({ index, size }, before);
       expect(path).toEqual(plainPath(index, entries));
       expect(rootOfPath({ index, size, entryHash }, path, tree)).toBe(plainRoot(entries));
     }),
@@ -65,23 +65,27 @@ test("the path of any entry kept proves the root, wherever the log begins", () =
 });
 
 test("an entry before the start of the log has no path", () => {
-  expect(() => keptPath({ index: 3, size: 9 }, 4)).toThrow("the log begins after entry 4");
+  expect(() => computePath({ index: 3, size: 9 }, 4)).toThrow("the log begins after entry 4");
 });
 
 test("a path proves no other entry, index or size", () => {
   fc.assert(
-    fc.property(places, fc.integer({ min: 1, max: sizeMax }), ({ size, index, before }, other) => {
-      fc.pre(other !== index && other !== size);
-      const entries = hashesUpTo(size);
-      const path = keptPath({ index, size }, before);
-      const entryHash = entries[index - 1] as Hash;
-      const root = plainRoot(entries);
-      expect(rootOfPath({ index: other, size, entryHash }, path, tree)).not.toBe(root);
-      const forged = sha256(Buffer.from("forged"));
-      expect(rootOfPath({ index, size, entryHash: forged }, path, tree)).not.toBe(root);
-      expect(rootOfPath({ index, size, entryHash }, path.slice(1), tree) === root).toBe(
-        path.length === 0,
-      );
-    }),
+    fc.property(
+      positions,
+      fc.integer({ min: 1, max: sizeMax }),
+      ({ size, index, before }, other) => {
+        fc.pre(other !== index && other !== size);
+        const entries = hashesUpTo(size);
+        const path = computePath({ index, size }, before);
+        const entryHash = entries[index - 1] as Hash;
+        const root = plainRoot(entries);
+        expect(rootOfPath({ index: other, size, entryHash }, path, tree)).not.toBe(root);
+        const forged = sha256(Buffer.from("forged"));
+        expect(rootOfPath({ index, size, entryHash: forged }, path, tree)).not.toBe(root);
+        expect(rootOfPath({ index, size, entryHash }, path.slice(1), tree) === root).toBe(
+          path.length === 0,
+        );
+      },
+    ),
   );
 });

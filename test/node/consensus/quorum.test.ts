@@ -6,12 +6,12 @@ import {
   isQuorumOfEach,
   quorumSize,
 } from "../../../node/src/consensus/state/quorum.ts";
-import { bootOf, rosterOfBoots } from "./support.ts";
+import { makeBoot, makeRoster } from "./support.ts";
 
-const rosterOfSlots = (...slots: readonly number[]) =>
-  rosterOfBoots(slots.map((slot) => bootOf(slot)));
+const createRosterWithSlots = (...slots: readonly number[]) =>
+  makeRoster(slots.map((slot) => makeBoot(slot)));
 const members = (...slots: readonly number[]): ReadonlySet<MemberId> =>
-  new Set(slots.map((slot) => bootOf(slot).member));
+  new Set(slots.map((slot) => makeBoot(slot).member));
 
 // "`quorum = floor(n/2) + 1` over the roster of the term, for promises, acks, votes and
 // certificates alike."
@@ -35,12 +35,12 @@ test("a quorum without a member and one with it share another member", () => {
 });
 
 test("a member that is not on the roster does not count", () => {
-  expect(isQuorumOfEach([rosterOfSlots(0, 1, 2)], members(0, 3, 4))).toBe(false);
-  expect(isQuorumOfEach([rosterOfSlots(0, 1, 2)], members(0, 2, 4))).toBe(true);
+  expect(isQuorumOfEach([createRosterWithSlots(0, 1, 2)], members(0, 3, 4))).toBe(false);
+  expect(isQuorumOfEach([createRosterWithSlots(0, 1, 2)], members(0, 2, 4))).toBe(true);
 });
 
 test("joint rosters each need a quorum of their own", () => {
-  const joint = [rosterOfSlots(0, 1, 2), rosterOfSlots(2, 3, 4)];
+  const joint = [createRosterWithSlots(0, 1, 2), createRosterWithSlots(2, 3, 4)];
   expect(isQuorumOfEach(joint, members(0, 1, 2))).toBe(false);
   expect(isQuorumOfEach(joint, members(0, 2, 3))).toBe(true);
 });
@@ -55,10 +55,12 @@ test("the quorum index equals the greatest one that a plain count finds", () => 
     fc.property(reachedBySlot, reachedBySlot, (first, second) => {
       const reached = new Map(
         [...first, ...second].flatMap((index, slot) =>
-          index === null ? [] : [[bootOf(slot % 7).member, index] as const],
+          index === null ? [] : [[makeBoot(slot % 7).member, index] as const],
         ),
       );
-      const rosters = [first, second].map((side) => rosterOfSlots(...side.map((_, slot) => slot)));
+      const rosters = [first, second].map((side) =>
+        createRosterWithSlots(...side.map((_, slot) => slot)),
+      );
       const holds = (index: number) => {
         const holders = [...reached].filter(([, held]) => held >= index).map(([member]) => member);
         return isQuorumOfEach(rosters, new Set(holders));

@@ -12,8 +12,8 @@ const omitted = /connected to|note (leader-suspected|no-confidence)/;
 /** What happened since line `from`, without times, new connections and the election's log lines. */
 function transcript(stage: Stage, from: number): string {
   const lines = stage.world.trace.lines().slice(from);
-  const said = lines.map((line) => line.slice(10)).filter((line) => !omitted.test(line));
-  return `${said.join("\n")}\n`;
+  const messages = lines.map((line) => line.slice(10)).filter((line) => !omitted.test(line));
+  return `${messages.join("\n")}\n`;
 }
 
 /** Where the transcript begins, once earlier events have settled. */

@@ -1,4 +1,4 @@
-/** Aliases of commands: the leader finds out which command is meant, and receives what was sent. */
+/** Command aliases: the leader resolves an alias to its command, and receives the body as it was sent. */
 import { expect, test } from "vitest";
 import {
   type Alias,
@@ -28,23 +28,23 @@ const alias: Alias = {
 };
 
 test("schema field names are translated at any depth, and client-chosen names are not", () => {
-  const given = {
+  const input = {
     spec: { env: { my_path: "a_b", open_ports: "1" }, open_ports: [{ host_port: 1 }] },
     restart: { at_most: 3 },
     by_name: { host_port: { host_port: 2 } },
   };
-  const meant = {
+  const translated = {
     containerSpec: { env: { my_path: "a_b", open_ports: "1" }, openPorts: [{ hostPort: 1 }] },
     restart: { atMost: 3 },
     byName: { host_port: { hostPort: 2 } },
   };
-  expect(translateFields(alias, body, given)).toEqual(meant);
-  expect(body.safeParse(meant).success).toBe(true);
+  expect(translateFields(alias, body, input)).toEqual(translated);
+  expect(body.safeParse(translated).success).toBe(true);
 });
 
 test("non-object input is left for the schema to refuse", () => {
-  for (const given of [null, 7, "text", [{ spec: 1 }]]) {
-    expect(translateFields(alias, body, given)).toBe(given);
+  for (const input of [null, 7, "text", [{ spec: 1 }]]) {
+    expect(translateFields(alias, body, input)).toBe(input);
   }
   expect(translateFields(alias, body, { spec: [null, 7] })).toEqual({ containerSpec: [null, 7] });
 });
@@ -66,10 +66,10 @@ test("input that the schema refuses anyway is not translated", () => {
   const fields = Object.fromEntries(Array.from({ length: 101 }, (_, nth) => [`k${nth}`, 1]));
   expect(() => translateFields(alias, body, { spec: fields })).toThrow("request.invalid");
   expect(translateFields(alias, body, { by_name: fields })).toEqual({ byName: fields });
-  const crowd = Array.from({ length: 4 }, () => ({ host_port: 1 }));
-  expect(translateFields(alias, body, { hosts: crowd })).toEqual({ hosts: crowd });
-  expect(translateFields(alias, body, { hosts: crowd.slice(1) })).toEqual({
-    hosts: crowd.slice(1).map(() => ({ hostPort: 1 })),
+  const tooManyHosts = Array.from({ length: 4 }, () => ({ host_port: 1 }));
+  expect(translateFields(alias, body, { hosts: tooManyHosts })).toEqual({ hosts: tooManyHosts });
+  expect(translateFields(alias, body, { hosts: tooManyHosts.slice(1) })).toEqual({
+    hosts: tooManyHosts.slice(1).map(() => ({ hostPort: 1 })),
   });
   let deep: unknown = [];
   for (let depth = 0; depth < 100_000; depth += 1) deep = [deep];
@@ -77,8 +77,8 @@ test("input that the schema refuses anyway is not translated", () => {
 });
 
 test("a call's own route accepts snake_case only if the names as sent are invalid", () => {
-  const given = { container_spec: { env: { my_path: "a" }, open_ports: [{ host_port: 1 }] } };
-  expect(readInAnyCase(body, "body", given)).toEqual({
+  const input = { container_spec: { env: { my_path: "a" }, open_ports: [{ host_port: 1 }] } };
+  expect(readInAnyCase(body, "body", input)).toEqual({
     data: { containerSpec: { env: { my_path: "a" }, openPorts: [{ hostPort: 1 }] } },
   });
   const loose = z.looseObject({ hostPort: z.int().optional() });

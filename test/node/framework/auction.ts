@@ -3,7 +3,7 @@ import { service, table, z } from "../../../node/src/framework/service.ts";
 
 export type Bank = (input: { readonly to: string; readonly amount: number }, id: string) => void;
 
-export function auctionWith(bank: Bank) {
+export function createAuction(bank: Bank) {
   const auction = service("auction", {
     lots: table(z.object({ closes: z.number(), best: z.number(), by: z.string() })),
   });

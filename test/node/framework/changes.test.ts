@@ -1,4 +1,4 @@
-/** Copies of tables elsewhere, made page by page while the tables change. */
+/** External copies of tables, made page by page while the tables change. */
 import { expect, test } from "vitest";
 import type { ChangeCursor } from "../../../node/src/framework/changeTypes.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
@@ -20,7 +20,7 @@ function createLibrary() {
     put: (books: Record<string, string>) => cluster.call("PUT /books", { body: books }),
     remove: (id: string) => cluster.call("DELETE /books/:id", { params: { id } }),
     lend: (id: string) => cluster.call("PUT /loans/:id", { params: { id } }),
-    /** Takes one page, and returns where the next one begins. */
+    /** Applies one page to the copy, and returns the cursor of the next page. */
     take(since: ChangeCursor | null): ChangeCursor {
       const { changes, reached } = at.changes(since) ?? { changes: [], reached: { revision: -1 } };
       for (const { table, id, row } of changes) {
@@ -37,12 +37,12 @@ function createLibrary() {
   };
 }
 
-const titled = (prefix: string, count: number) =>
+const createBooks = (prefix: string, count: number) =>
   Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}${at}`, prefix]));
 
 test("a copy ends up correct if rows are written, changed and deleted between two pages", () => {
   const { copy, put, remove, lend, take, rows } = createLibrary();
-  put(titled("m", 2_500));
+  put(createBooks("m", 2_500));
   lend("m1");
   let reached = take(null);
   expect(reached.key).toBeDefined();

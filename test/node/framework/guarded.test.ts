@@ -40,26 +40,27 @@ const machine = createStateMachine({
 });
 let index = 0;
 
-function faultOf(request: Uint8Array): unknown {
+function proposeAndApply(request: Uint8Array): unknown {
   index += 1;
-  const place = { index, term: term(1), timeMs: 0 };
-  const proposed = machine.propose(request, place);
+  const position = { index, term: term(1), timeMs: 0 };
+  const proposed = machine.propose(request, position);
   if (proposed.payload === null) return "reason" in proposed.fault && proposed.fault.reason;
-  machine.apply({ ...place, payload: proposed.payload });
+  machine.apply({ ...position, payload: proposed.payload });
   return null;
 }
 
-function etcd(operation: Partial<RequestOp>): unknown {
+function runEtcdOperation(operation: Partial<RequestOp>): unknown {
   const request = create(txnRequest, { success: [create(requestOp, operation)] });
   const command = Buffer.from(encode(txnRequest, request)).toString("latin1");
-  return faultOf(
+  return proposeAndApply(
     encodeRequest({ caller: null, service: "etcd/txn", idempotencyKey: null, command }),
   );
 }
-const put = (key: string) => etcd({ request_put: create(putRequest, { key: toBytes(key) }) });
+const put = (key: string) =>
+  runEtcdOperation({ request_put: create(putRequest, { key: toBytes(key) }) });
 const deleteFrom = (key: string, end: string) => {
   const range = { key: toBytes(key), range_end: toBytes(end) };
-  return etcd({ request_delete_range: create(deleteRangeRequest, range) });
+  return runEtcdOperation({ request_delete_range: create(deleteRangeRequest, range) });
 };
 
 test("a guarded table can be written only by its service", () => {
@@ -69,7 +70,7 @@ test("a guarded table can be written only by its service", () => {
     body: undefined,
   });
   const by = { caller: null, idempotencyKey: null };
-  expect(faultOf(encodeRequest(toRequest(bank, command, by)))).toBeNull();
+  expect(proposeAndApply(encodeRequest(toRequest(bank, command, by)))).toBeNull();
   const denied = "etcdserver: permission denied: this key is written by its service alone";
   expect(put("dstack-cluster/bank/paid/bob")).toBe(denied);
   expect(deleteFrom("dstack-cluster/", "e")).toBe(denied);

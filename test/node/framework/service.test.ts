@@ -6,14 +6,14 @@ import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
 import { storeOptions } from "../../support/raising.ts";
-import { auctionWith } from "./auction.ts";
+import { createAuction } from "./auction.ts";
 
 const lot = (id: string) => ({ params: { id } });
 const bid = (by: string, amount: number) => ({ ...lot("7"), body: { by, amount } });
 
 test("an auction closes on time, and the winner pays once despite retries", async () => {
   const paid: (readonly [string, unknown])[] = [];
-  const auction = auctionWith((input, id) => {
+  const auction = createAuction((input, id) => {
     paid.push([id, input]);
     if (paid.length < 3) throw new Error("the bank is closed");
   });
@@ -43,7 +43,7 @@ test("an auction closes on time, and the winner pays once despite retries", asyn
 });
 
 test("a repeated idempotency key returns the first response, including a refusal", () => {
-  const cluster = inMemory([auctionWith(() => undefined)]);
+  const cluster = inMemory([createAuction(() => undefined)]);
   const early = { ...bid("ann", 5), idempotencyKey: "a" };
   expect(cluster.call("POST /lots/:id/bids", early).status).toBe(404);
   cluster.call("PUT /lots/:id", { ...lot("7"), body: { ms: 5 } });
@@ -59,11 +59,11 @@ test("a repeated command does not run again, and returns its response only if th
     ran += 1;
     return ran;
   });
-  const given = new Map([["ada", ["root"]]]);
+  const rolesByUser = new Map([["ada", ["root"]]]);
   const leader = createStateMachine({
     ...storeOptions,
     rootPassword: "",
-    contractRoles: (name) => given.get(name) ?? [],
+    contractRoles: (name) => rolesByUser.get(name) ?? [],
     handlers: createHandlers([orders], {
       leader: () => null,
       cluster: () => ({ chainId: 1, contract: "", members: [], departing: [], slots: {} }),
@@ -75,16 +75,16 @@ test("a repeated command does not run again, and returns its response only if th
   });
   const command = toCallCommand("POST /orders", { params: {}, query: null, body: undefined });
   const request = toRequest(orders, command, { caller: "ada", idempotencyKey: "order-17" });
-  const ask = (index: number) => {
-    const place = { index, term: term(1), timeMs: 5 };
-    const proposed = leader.propose(encodeRequest(request), place);
+  const proposeAt = (index: number) => {
+    const position = { index, term: term(1), timeMs: 5 };
+    const proposed = leader.propose(encodeRequest(request), position);
     return proposed.payload === null
       ? proposed.fault.code
-      : leader.apply({ ...place, payload: proposed.payload });
+      : leader.apply({ ...position, payload: proposed.payload });
   };
-  expect(ask(1)).toMatchObject({ result: "2001" });
-  given.set("ada", []);
-  expect(ask(2)).toBe("command.denied");
+  expect(proposeAt(1)).toMatchObject({ result: "2001" });
+  rolesByUser.set("ada", []);
+  expect(proposeAt(2)).toBe("command.denied");
   expect(ran).toBe(1);
 });
 
@@ -148,7 +148,7 @@ test("tables iterate in order, even while they are changed, and count their rows
   expect(cluster.call("POST /halve").body).toEqual([525, 175, ["1/003", 3]]);
 });
 
-const grown = z.int().transform((n) => n + 1);
+const transformingSchema = z.int().transform((n) => n + 1);
 
 test.each([
   [() => service("No", {}), '"No" is not a valid service name'],
@@ -161,17 +161,17 @@ test.each([
         .query("GET /a", () => 2),
     "declares GET /a twice",
   ],
-  [() => service("a", { rows: table(grown) }), "a: rows: its schema transforms"],
+  [() => service("a", { rows: table(transformingSchema) }), "a: rows: its schema transforms"],
   [
-    () => service("a", {}).timer("t", z.object({ n: grown.optional() }), () => 1),
+    () => service("a", {}).timer("t", z.object({ n: transformingSchema.optional() }), () => 1),
     "a: the timer t: its schema transforms",
   ],
   [
     () => service("a", {}).effect("e", z.preprocess(Number, z.int()), async () => 1),
     "a: the effect e: its schema transforms",
   ],
-])("an invalid declaration throws with the reason (%#)", (declare, why) => {
-  expect(declare).toThrow(why);
+])("an invalid declaration throws with the reason (%#)", (declare, reason) => {
+  expect(declare).toThrow(reason);
 });
 
 test("an effect's transaction is sent once, even if the effect fails afterwards", async () => {
@@ -196,7 +196,7 @@ test("an effect's transaction is sent once, even if the effect fails afterwards"
 });
 
 test("async work left over from a command cannot read or write tables", async () => {
-  const left: Promise<string>[] = [];
+  const leftovers: Promise<string>[] = [];
   const late = service("late", { rows: table(z.int()) });
   late.command("POST /late", ({ rows }) => {
     const after = async () => {
@@ -204,12 +204,12 @@ test("async work left over from a command cannot read or write tables", async ()
       rows.set("escaped", 1);
       return "written";
     };
-    left.push(after().catch((error: Error) => error.message));
+    leftovers.push(after().catch((error: Error) => error.message));
   });
   late.watch("GET /late", ({ rows }) => rows);
   const cluster = inMemory([late]);
   expect(cluster.call("POST /late").status).toBe(204);
-  expect(await left[0]).toContain("a command has ended");
+  expect(await leftovers[0]).toContain("a command has ended");
   expect(cluster.call("GET /late").body).toEqual({});
 });
 
@@ -247,11 +247,11 @@ test("hanging or failing effects do not block timers, new effects or other servi
   };
   const hang = () => new Promise<void>(() => undefined);
   const [stuck, failing, other] = ["stuck", "failing", "other"].map((name) => {
-    const its = service(name, {});
-    const note = its.effect("note", z.string(), async (text) => void done.push(text));
-    const ring = its.timer("ring", z.string(), ({ input }) => void done.push(input));
-    const bad = its.effect("bad", z.int(), name === "stuck" ? hang : fail);
-    return its
+    const declared = service(name, {});
+    const note = declared.effect("note", z.string(), async (text) => void done.push(text));
+    const ring = declared.timer("ring", z.string(), ({ input }) => void done.push(input));
+    const bad = declared.effect("bad", z.int(), name === "stuck" ? hang : fail);
+    return declared
       .command(`POST /${name}/bad`, ({ run }) => {
         for (let nth = 0; nth < 1_100; nth += 1) run(bad, nth);
       })

@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { z } from "../../../node/src/framework/service.ts";
 import { parseInput } from "../../../node/src/framework/validation.ts";
 
-const whole = "a whole number from -9007199254740991 to 9007199254740991";
+const wholeNumberText = "a whole number from -9007199254740991 to 9007199254740991";
 
 test.each<[z.ZodType, unknown, string]>([
   [z.int().min(1).max(9), "x", 'expected a whole number from 1 to 9, got "x"'],
   [z.int().min(1).max(9), 10, "expected a whole number from 1 to 9, got 10"],
-  [z.int(), undefined, `expected ${whole}, got nothing`],
+  [z.int(), undefined, `expected ${wholeNumberText}, got nothing`],
   [z.number().min(0), -1, "expected a number from 0, got -1"],
   [z.number().gt(0).multipleOf(0.5), 0.3, "expected a number above 0 in steps of 0.5, got 0.3"],
   [z.coerce.number().max(5), "x", 'expected a number up to 5, got "x"'],
@@ -32,8 +32,8 @@ test.each<[z.ZodType, unknown, string]>([
   [z.date(), 4, "Invalid input: expected date, received number"],
 ])(
   "%# a validation error says what was expected, in the framework's or the author's words",
-  (schema, given, said) => {
-    expect(parseInput(schema, "body", given)).toEqual({ problems: [`body: ${said}`] });
+  (schema, input, message) => {
+    expect(parseInput(schema, "body", input)).toEqual({ problems: [`body: ${message}`] });
   },
 );
 
@@ -43,8 +43,8 @@ test("an invalid record key is refused with the author's message", () => {
 });
 
 test("an error names the first unknown fields and counts the rest", () => {
-  const given = Object.fromEntries(Array.from({ length: 1_000 }, (_, at) => [`n${at}`, at]));
-  expect(parseInput(z.strictObject({ on: z.boolean().optional() }), "body", given)).toEqual({
+  const input = Object.fromEntries(Array.from({ length: 1_000 }, (_, at) => [`n${at}`, at]));
+  expect(parseInput(z.strictObject({ on: z.boolean().optional() }), "body", input)).toEqual({
     problems: [
       'body: unknown field "n0" or "n1" or "n2" or "n3" or "n4" and 995 more: expected only "on"',
     ],
@@ -68,8 +68,8 @@ test("each problem includes its path", () => {
     lots: z.array(z.object({ id: z.string() })),
     by: z.record(z.string(), z.boolean()),
   });
-  const given = { lots: [{ id: "a" }, { id: 1 }], by: { anna: 2 } };
-  expect(parseInput(schema, "body", given)).toEqual({
+  const input = { lots: [{ id: "a" }, { id: 1 }], by: { anna: 2 } };
+  expect(parseInput(schema, "body", input)).toEqual({
     problems: [
       "body.lots.1.id: expected a text, got 1",
       "body.by.anna: expected true or false, got 2",

@@ -21,12 +21,19 @@ test.each([
   [["127.0.0.1"], false],
   [[], true],
 ])("with the proxies %j, clients share a rate limit: %s", async (trustedProxies, isShared) => {
-  const own = { host: "127.0.0.1", port: 0, tls: null, drainMs: 0, rateLimit: 1, trustedProxies };
-  const http = await startHttp({ ...fixture(), ...own });
+  const options = {
+    host: "127.0.0.1",
+    port: 0,
+    tls: null,
+    drainMs: 0,
+    rateLimit: 1,
+    trustedProxies,
+  };
+  const http = await startHttp({ ...fixture(), ...options });
   onTestFinished(http.close);
-  const asked = Array.from({ length: 30 }, async (_, nth) => {
+  const statuses = Array.from({ length: 30 }, async (_, nth) => {
     const headers = { "x-forwarded-for": `192.0.2.${nth}` };
     return (await fetch(`http://127.0.0.1:${http.port}/status`, { headers })).status;
   });
-  expect((await Promise.all(asked)).includes(429)).toBe(isShared);
+  expect((await Promise.all(statuses)).includes(429)).toBe(isShared);
 });

@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, test } from "vitest";
-import { held, host, increment, start, untilClosed } from "./wire.ts";
+import { createBlockingService, host, increment, readUntilClosed, start } from "./wire.ts";
 
 test("closing lets a request in flight finish, and ends idle connections at once", async () => {
-  const { service, arrived, letGo } = held();
+  const { service, arrived, letGo } = createBlockingService();
   const { open, server } = await start(service, { drainMs: 60_000 });
   const [busy, idle] = [await open(), await open()];
   idle.write("HEAD /status HTTP/1.1\r\nhost: node\r\n\r\n");
@@ -12,16 +12,16 @@ test("closing lets a request in flight finish, and ends idle connections at once
   busy.write(increment("/increment"));
   await arrived;
   const idleClosed = once(idle, "close");
-  const busySaid = untilClosed(busy);
+  const busyResponse = readUntilClosed(busy);
   const closed = server.close();
   await idleClosed;
   letGo();
-  expect(await busySaid).toMatch(/^HTTP\/1.1 200 .*"value":1/s);
+  expect(await busyResponse).toMatch(/^HTTP\/1.1 200 .*"value":1/s);
   await closed;
 });
 
 test("closing refuses new connections", async () => {
-  const { service, arrived, letGo } = held();
+  const { service, arrived, letGo } = createBlockingService();
   const { open, server } = await start(service);
   const busy = await open();
   busy.write(increment("/increment"));
@@ -35,14 +35,14 @@ test("closing refuses new connections", async () => {
 });
 
 test("closing drops requests that do not finish in time", async () => {
-  const { service, arrived } = held();
+  const { service, arrived } = createBlockingService();
   const { open, server } = await start(service, { drainMs: 50 });
   const busy = await open();
   busy.write(increment("/increment"));
   await arrived;
-  const said = untilClosed(busy);
+  const received = readUntilClosed(busy);
   await server.close();
-  expect(await said).toBe("");
+  expect(await received).toBe("");
 });
 
 test("closing twice is harmless", async () => {

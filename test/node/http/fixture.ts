@@ -1,4 +1,6 @@
-/** The store and services of a single node, with canned answers for the rest. It records what it was asked. */
+/**
+ * The store and services of a single node, with stub responses for everything else. It records the calls it receives.
+ */
 
 import { bootKey, memberId } from "../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../node/src/errors.ts";
@@ -139,16 +141,16 @@ export const keyProof: SignedStateProof = {
   },
 };
 
-export type Asked = readonly [call: keyof NodeApi, ...values: unknown[]];
+export type RecordedCall = readonly [call: keyof NodeApi, ...values: unknown[]];
 export type Fixture = AppOptions & {
-  readonly asked: Asked[];
+  readonly asked: RecordedCall[];
   readonly counted: string[];
   readonly logged: string[];
 };
 
-/** `overrides` replace the canned answers. */
+/** `overrides` replace the stub responses. */
 export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
-  const asked: Asked[] = [];
+  const asked: RecordedCall[] = [];
   const counted: string[] = [];
   const logged: string[] = [];
   const service: NodeApi = {
@@ -164,8 +166,8 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
     async query(consistency, query) {
       asked.push(["query", consistency]);
       const seen = { term: 3, index: 9, consistency, ageMs: 0 };
-      const answer = withCallFaults(query);
-      return service.store.read(consistency, (...store) => answer(...store, seen));
+      const runQuery = withCallFaults(query);
+      return service.store.read(consistency, (...store) => runQuery(...store, seen));
     },
     isLeaderLost: () => false,
     stateAgeMs: () => 0,
@@ -210,8 +212,8 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
     // A series may begin with 0.
     if (by > 0) counted.push([name, ...Object.values(labels ?? {})].join(" "));
   };
-  const log = logTo(logged);
-  const parts = {
+  const log = createLineLog(logged);
+  const options = {
     service,
     services,
     aliases,
@@ -221,7 +223,7 @@ export function fixture(overrides: Partial<NodeApi> = {}): Fixture {
     count,
     observe: () => {},
   };
-  return { ...parts, asked, counted, logged };
+  return { ...options, asked, counted, logged };
 }
 
 export function failing(
@@ -232,7 +234,7 @@ export function failing(
   return { command: fail, query: fail, attestation: fail, receipt: fail, proof: fail };
 }
 
-function logTo(lines: string[]): Log {
+function createLineLog(lines: string[]): Log {
   const line = (fields: object, sentence: string) => {
     lines.push(`${sentence}: ${"err" in fields ? String(fields.err) : ""}`);
   };

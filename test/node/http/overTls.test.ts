@@ -1,7 +1,7 @@
 /** Everything that holds for connections also holds with TLS, so the same tests run again. */
 import { beforeAll } from "vitest";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
-import { host, speak } from "./wire.ts";
+import { host, setServerTls } from "./wire.ts";
 import "./closing.test.ts";
 import "./load/slowReaders.test.ts";
 import "./server.test.ts";
@@ -9,5 +9,5 @@ import "./load/shed.test.ts";
 
 beforeAll(async () => {
   const { certificate, privateKey } = await createTlsIdentity(host);
-  speak({ certificate, privateKey, minVersion: "TLSv1.3" });
+  setServerTls({ certificate, privateKey, minVersion: "TLSv1.3" });
 });

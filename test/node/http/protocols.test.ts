@@ -3,7 +3,7 @@ import { connect, constants } from "node:http2";
 import { connect as connectTo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { httpLimits } from "../../../node/src/http/server.ts";
-import { converse } from "../../fuzz/http/client.ts";
+import { sendRaw } from "../../fuzz/http/client.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { host, start } from "./wire.ts";
 
@@ -19,7 +19,7 @@ function frame(type: number, flags: number, stream: number, payload: Buffer): Bu
 
 const [data, headers, reset, settings] = [0, 1, 3, 4];
 const [endOfStream, endOfHeaders] = [1, 4];
-const hello = Buffer.concat([
+const preface = Buffer.concat([
   Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
   frame(settings, 0, 0, Buffer.alloc(0)),
 ]);
@@ -42,7 +42,7 @@ test.each(["application/grpc", "text/plain"])(
     const call = frame(headers, endOfHeaders, 1, fields(type));
     const message = frame(data, endOfStream, 1, Buffer.alloc(5));
     // A second preface reads as a frame that is larger than allowed.
-    await converse(server.port, [Buffer.concat([hello, call, message, hello])]);
+    await sendRaw(server.port, [Buffer.concat([preface, call, message, preface])]);
     expect((await fetch(`http://${host}:${server.port}/status`)).status).toBe(200);
   },
 );
@@ -65,9 +65,9 @@ test.each(["application/grpc", "text/plain"])(
 
 test("a call that is sent and cancelled in one piece is never executed", async () => {
   const store = loneStore();
-  const asked: string[] = [];
+  const executedKeys: string[] = [];
   const executeRequest: typeof store.executeRequest = (request, signal) => {
-    asked.push(request.command.slice(-1));
+    executedKeys.push(request.command.slice(-1));
     return store.executeRequest(request, signal);
   };
   const { server } = await start({ store: { ...store, executeRequest } });
@@ -76,35 +76,35 @@ test("a call that is sent and cancelled in one piece is never executed", async (
     frame(headers, endOfHeaders, stream, fields("application/grpc", "/etcdserverpb.KV/Put")),
     frame(data, endOfStream, stream, Buffer.from(`\0\0\0\0\x03\n\x01${key}`)),
   ];
-  const takenBack = Array.from({ length: 20 }, (_, at) => [
+  const cancelledPuts = Array.from({ length: 20 }, (_, at) => [
     ...put(2 * at + 1, "a"),
     frame(reset, 0, 2 * at + 1, Buffer.of(0, 0, 0, 8)),
   ]);
   const socket = connectTo(server.port, host);
   onTestFinished(() => void socket.destroy());
-  socket.write(Buffer.concat([hello, ...takenBack.flat(), ...put(41, "b")]));
-  await expect.poll(() => asked).toContain("b");
-  expect(asked).toEqual(["b"]);
+  socket.write(Buffer.concat([preface, ...cancelledPuts.flat(), ...put(41, "b")]));
+  await expect.poll(() => executedKeys).toContain("b");
+  expect(executedKeys).toEqual(["b"]);
 });
 
 test("the HTTP/2 preface is recognised however it is split", async () => {
   const { server } = await start();
   const socket = connectTo({ port: server.port, host, noDelay: true });
   onTestFinished(() => void socket.destroy());
-  const answer = once(socket, "data");
-  for (const byte of hello) {
+  const response = once(socket, "data");
+  for (const byte of preface) {
     await new Promise((resolve) => socket.write(Buffer.of(byte), resolve));
     // Let the server run, which is in this process.
     await new Promise((resolve) => setImmediate(resolve));
   }
-  const [bytes] = await answer;
+  const [bytes] = await response;
   expect((bytes as Buffer)[3]).toBe(settings);
 });
 
 test("half an HTTP/2 preface times out like half a request", async () => {
   const { server } = await start({}, { limits: { ...httpLimits, headersMs: 30 } });
-  const heard = await converse(server.port, [hello.subarray(0, 10)]);
-  expect(heard.toString()).toMatch(/^HTTP\/1.1 408/);
+  const received = await sendRaw(server.port, [preface.subarray(0, 10)]);
+  expect(received.toString()).toMatch(/^HTTP\/1.1 408/);
 });
 
 test("the oldest call is reset when too many are open", async () => {
@@ -136,16 +136,16 @@ test("over the rate limit, unary gRPC calls are refused and watches wait", async
     const stream = session.request({ ...headers, "content-type": "application/grpc" });
     stream.on("error", () => undefined);
     if (message !== undefined) stream.end(message);
-    const [answer] = await once(stream, "response");
-    return answer as Readonly<Record<string, string>>;
+    const [response] = await once(stream, "response");
+    return response as Readonly<Record<string, string>>;
   };
   const empty = Buffer.alloc(5);
   // Two of these may pass, if they fall into different seconds. Three cannot in the time that this takes.
-  const answers = await Promise.all([1, 2, 3, 4].map(() => call("KV/Range", empty)));
-  const refused = answers.find((answer) => answer["grpc-status"] === "8");
+  const responses = await Promise.all([1, 2, 3, 4].map(() => call("KV/Range", empty)));
+  const refused = responses.find((response) => response["grpc-status"] === "8");
   expect(decodeURIComponent(refused?.["grpc-message"] ?? "")).toMatch(
     /^etcdserver: too many requests: expected at most 1 .*\(RATE_LIMIT\); more are taken in \d+ ms$/,
   );
-  // The watch has no status yet, because it goes on.
+  // The watch has no status yet, because it is still running.
   expect((await call("Watch/Watch"))["grpc-status"]).toBeUndefined();
 });

@@ -9,39 +9,43 @@ const endpoint = "https://node.example";
 const listed = "https://app.example";
 const node = { ...status.node, endpoint };
 const committed = { index: 9, term: status.term, result: '200{"value":1}' };
-const canned = {
+const stubs = {
   status: () => ({ ...status, node }),
   command: async () => committed,
 } as unknown as Partial<NodeApi>;
 
 async function start(options: Partial<HttpOptions> = {}, overrides: Partial<NodeApi> = {}) {
   const more = { services, origins: [listed], ...options };
-  const started = await startWith({ ...canned, ...overrides }, more);
+  const started = await startWith({ ...stubs, ...overrides }, more);
   const origin = `http://${host}:${started.server.port}`;
   const ask = (path: string, init: RequestInit = {}) => fetch(`${origin}${path}`, init);
   return { ...started, origin, ask };
 }
 
-const waysToWrite = [
+const writeRequests = [
   ["POST", "/increment"],
   ["POST", "/increment?forward=true"],
   ["DELETE", "/flags/dark"],
 ] as const;
 
-test.each(waysToWrite)("only the node's own and listed origins may %s %s", async (method, path) => {
-  const { ask, origin } = await start();
-  const port = origin.replace(/^.*:/, "");
-  const statusFor = async (of: string) => {
-    const { status, headers } = await ask(path, { method, headers: { origin: of } });
-    return [status, headers.get("access-control-allow-origin")];
-  };
-  for (const may of [origin, endpoint, listed]) expect(await statusFor(may)).toEqual([200, may]);
-  const others = [
-    ...["https://elsewhere.example", "null", `https://${host}:${port}`, `http://${host}:1`],
-    ...["http://node.example", `${listed}.evil.example`, "http://app.example"],
-  ];
-  for (const other of others) expect(await statusFor(other)).toEqual([403, null]);
-});
+test.each(writeRequests)(
+  "only the node's own and listed origins may %s %s",
+  async (method, path) => {
+    const { ask, origin } = await start();
+    const port = origin.replace(/^.*:/, "");
+    const statusFor = async (of: string) => {
+      const { status, headers } = await ask(path, { method, headers: { origin: of } });
+      return [status, headers.get("access-control-allow-origin")];
+    };
+    for (const allowed of [origin, endpoint, listed])
+      expect(await statusFor(allowed)).toEqual([200, allowed]);
+    const others = [
+      ...["https://elsewhere.example", "null", `https://${host}:${port}`, `http://${host}:1`],
+      ...["http://node.example", `${listed}.evil.example`, "http://app.example"],
+    ];
+    for (const other of others) expect(await statusFor(other)).toEqual([403, null]);
+  },
+);
 
 test("a page under a DNS-rebound name is refused, whatever it sends", async () => {
   const { open, server } = await start();
@@ -57,12 +61,12 @@ test("a page under a DNS-rebound name is refused, whatever it sends", async () =
 
 test("a preflight request is granted only for listed origins", async () => {
   const { ask } = await start();
-  const asked = async (origin: string) => {
+  const preflight = async (origin: string) => {
     const { headers } = await ask("/v3/kv/put", { method: "OPTIONS", headers: { origin } });
     return headers.get("access-control-allow-headers");
   };
-  expect(await asked(listed)).toMatch(/authorization, content-type, idempotency-key/);
-  expect(await asked("https://elsewhere.example")).toBeNull();
+  expect(await preflight(listed)).toMatch(/authorization, content-type, idempotency-key/);
+  expect(await preflight("https://elsewhere.example")).toBeNull();
 });
 
 test.each(["/increment", "/increment?forward=true"])(
@@ -84,8 +88,8 @@ test.each(["/increment", "/increment?forward=true"])(
 test("a request without a valid id gets a new one", async () => {
   const { ask } = await start();
   const ids = [];
-  for (const given of ['"},{"', "x".repeat(129), ""]) {
-    const { headers } = await ask("/status", { headers: { "x-request-id": given } });
+  for (const requestId of ['"},{"', "x".repeat(129), ""]) {
+    const { headers } = await ask("/status", { headers: { "x-request-id": requestId } });
     ids.push(headers.get("x-request-id"));
   }
   for (const id of ids) expect(id).toMatch(/^[0-9a-f-]{36}$/);
@@ -95,8 +99,8 @@ test("a request without a valid id gets a new one", async () => {
 test("a caller over the rate limit is refused before its body is read, but may still check /health", async () => {
   const { ask } = await start({ rateLimit: 1 });
   // Two of these may pass, if they fall into different seconds. Three cannot in the time that this takes.
-  const answers = await Promise.all([1, 2, 3, 4].map(() => ask("/status")));
-  const refused = answers.find(({ status }) => status === 429);
+  const responses = await Promise.all([1, 2, 3, 4].map(() => ask("/status")));
+  const refused = responses.find(({ status }) => status === 429);
   expect(refused?.headers.get("retry-after")).toBe("1");
   expect(await refused?.json()).toMatchObject({ code: "request.tooMany", outcome: "definite" });
   expect((await ask("/health")).status).toBe(200);

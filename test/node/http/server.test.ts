@@ -5,7 +5,15 @@ import { service } from "../../../node/src/framework/service.ts";
 import { httpLimits } from "../../../node/src/http/server.ts";
 import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";
 import { loneStore } from "../../support/loneStore.ts";
-import { held, host, increment, json, nextAnswer, start, untilClosed } from "./wire.ts";
+import {
+  createBlockingService,
+  host,
+  increment,
+  json,
+  nextResponse,
+  readUntilClosed,
+  start,
+} from "./wire.ts";
 
 const forms: [name: string, headers: string[], body?: string][] = [
   ["nothing", []],
@@ -26,18 +34,18 @@ const forms: [name: string, headers: string[], body?: string][] = [
 test.each(forms)(
   "an increment with %s gets the same response from the fast path and the router",
   async (_n, headers, body) => {
-    const answers: string[] = [];
+    const responses: string[] = [];
     for (const target of ["/increment", "/increment?forward=true"]) {
       const { open, asked, counted } = await start();
       const socket = await open();
       socket.write(increment(target, [...headers, "x-request-id: a", "connection: close"], body));
-      const [head = "", content = ""] = (await untilClosed(socket)).split("\r\n\r\n", 2);
-      const kept = head.toLowerCase().split("\r\n");
-      const compared = kept.filter((line) => /^(http|content-|retry|allow)/.test(line)).sort();
-      answers.push([...compared, content, JSON.stringify(asked[0]), counted[0]].join("\n"));
+      const [head = "", content = ""] = (await readUntilClosed(socket)).split("\r\n\r\n", 2);
+      const headLines = head.toLowerCase().split("\r\n");
+      const compared = headLines.filter((line) => /^(http|content-|retry|allow)/.test(line)).sort();
+      responses.push([...compared, content, JSON.stringify(asked[0]), counted[0]].join("\n"));
     }
-    expect(answers[0]).toBe(answers[1]);
-    expect(answers[0]).toMatch(/^content-length: [1-9]/m);
+    expect(responses[0]).toBe(responses[1]);
+    expect(responses[0]).toMatch(/^content-length: [1-9]/m);
   },
 );
 
@@ -46,7 +54,7 @@ test("a failed increment gets the same response from the fast path and the route
   const socket = await open();
   for (const target of ["/increment", "/increment?forward=true"]) {
     socket.write(increment(target));
-    expect(await nextAnswer(socket)).toMatch(/^HTTP\/1.1 500 .*"code":"node.failed"/s);
+    expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 500 .*"code":"node.failed"/s);
   }
 });
 
@@ -55,7 +63,7 @@ test("one connection carries many requests, for the fast path and the router", a
   const socket = await open();
   for (const target of ["/increment", "/increment?forward=false", "/increment"]) {
     socket.write(increment(target, [json], '{"by": 1}'));
-    expect(await nextAnswer(socket)).toMatch(/^HTTP\/1.1 200 .*"value":[123]/s);
+    expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 200 .*"value":[123]/s);
   }
 });
 
@@ -64,7 +72,7 @@ test("a body sent in chunks is read", async () => {
   const socket = await open();
   const headers = [json, "transfer-encoding: chunked"];
   socket.write(`${increment("/increment", headers)}5\r\n{"by"\r\n4\r\n: 7}\r\n0\r\n\r\n`);
-  expect(await nextAnswer(socket)).toMatch(/"value":7/);
+  expect(await nextResponse(socket)).toMatch(/"value":7/);
   expect(asked).toMatchObject([["command", { idempotencyKey: null, caller: null }, true]]);
 });
 
@@ -72,8 +80,8 @@ test("a body that is declared too large is refused before it is sent", async () 
   const { open, asked } = await start();
   const socket = await open();
   socket.write(increment("/increment", [json, `content-length: ${commandBytesMax + 1}`]));
-  const answer = await nextAnswer(socket);
-  expect(answer).toMatch(/^HTTP\/1.1 413 .*connection: close.*"code":"request.tooLarge"/is);
+  const response = await nextResponse(socket);
+  expect(response).toMatch(/^HTTP\/1.1 413 .*connection: close.*"code":"request.tooLarge"/is);
   expect(asked).toEqual([]);
 });
 
@@ -83,7 +91,7 @@ test("a body that grows too large in chunks is refused", async () => {
   socket.write(increment("/increment", [json, "transfer-encoding: chunked"]));
   const chunk = `4000\r\n${" ".repeat(0x4000)}\r\n`;
   for (let sent = 0; sent <= commandBytesMax; sent += 0x4000) socket.write(chunk);
-  expect(await nextAnswer(socket)).toMatch(/^HTTP\/1.1 413 .*"code":"request.tooLarge"/s);
+  expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 413 .*"code":"request.tooLarge"/s);
   expect(asked).toEqual([]);
 });
 
@@ -95,7 +103,7 @@ test("a client that disconnects in the middle of its body changes nothing", asyn
   gone.destroy();
   const other = await open();
   other.write(increment("/increment"));
-  expect(await nextAnswer(other)).toMatch(/^HTTP\/1.1 200/);
+  expect(await nextResponse(other)).toMatch(/^HTTP\/1.1 200/);
   expect(asked).toHaveLength(1);
   expect(logged).toEqual([]);
 });
@@ -116,15 +124,15 @@ test.each([
   const { open } = await start();
   const socket = await open();
   socket.write(bytes, "latin1");
-  const answer = await nextAnswer(socket);
-  expect(answer).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
-  expect(answer).toMatch(/content-type: application\/problem\+json/i);
-  expect(answer).toContain(`"code":"${code}"`);
+  const response = await nextResponse(socket);
+  expect(response).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
+  expect(response).toMatch(/content-type: application\/problem\+json/i);
+  expect(response).toContain(`"code":"${code}"`);
 });
 
 /**
- * The Node.js server that gets the next request. Tests shorten its limits once their connection stands, because a slow
- * machine would miss short limits already during the handshake.
+ * The Node.js server that gets the next request. Tests shorten its limits after they have connected, because a slow
+ * machine would exceed short limits during the handshake.
  */
 async function nextServer(): Promise<Server> {
   const started = Promise.withResolvers<unknown>();
@@ -140,12 +148,12 @@ test("a client that stalls in its headers gets 408 and loses its connection", as
   const { open } = await start({}, { limits: { ...httpLimits, checkMs: 20 } });
   const [server, socket] = [nextServer(), await open()];
   socket.write("GET /status HTTP/1.1\r\nhost: node\r\n\r\n");
-  await nextAnswer(socket);
+  await nextResponse(socket);
   (await server).headersTimeout = 1;
   socket.write("GET /status HTTP/1.1\r\nhost:");
-  const answer = await untilClosed(socket);
-  expect(answer).toMatch(/^HTTP\/1.1 408 .*"code":"request.timeout"/s);
-  expect(answer).toContain(`expected the headers within ${httpLimits.headersMs} ms`);
+  const response = await readUntilClosed(socket);
+  expect(response).toMatch(/^HTTP\/1.1 408 .*"code":"request.timeout"/s);
+  expect(response).toContain(`expected the headers within ${httpLimits.headersMs} ms`);
 });
 
 test("a client that stalls in its body loses its connection, and nothing is executed", async () => {
@@ -153,19 +161,19 @@ test("a client that stalls in its body loses its connection, and nothing is exec
   const { open, asked } = await start({}, { limits });
   const socket = await open();
   socket.write(increment("/increment", [json, "content-length: 9"]));
-  await untilClosed(socket);
+  await readUntilClosed(socket);
   expect(asked).toEqual([]);
 });
 
 test("reading a stalled body fails, even if the client never reads the refusal", async () => {
-  const given = Promise.withResolvers<unknown>();
+  const readOutcome = Promise.withResolvers<unknown>();
   const next = nextServer();
   const reader = service("reader", {}).raw("POST /read", { open: true }, async ({ read }) => {
     const reading = read(100).catch((error: unknown) => error);
     const server = await next;
     server.headersTimeout = 1;
     server.requestTimeout = 1;
-    given.resolve(await reading);
+    readOutcome.resolve(await reading);
     return new Response();
   });
   const limits = { ...httpLimits, checkMs: 20 };
@@ -174,19 +182,19 @@ test("reading a stalled body fails, even if the client never reads the refusal",
   socket.pause();
   socket.write(increment("/read", ["content-length: 9"]));
   socket.write("x");
-  expect(await given.promise).toMatchObject({
+  expect(await readOutcome.promise).toMatchObject({
     message: expect.stringContaining("expected it whole"),
   });
 });
 
 test("garbage after a request in flight closes the connection without a refusal", async () => {
-  const { service, arrived } = held();
+  const { service, arrived } = createBlockingService();
   const { open } = await start(service);
   const socket = await open();
   socket.write(increment("/increment"));
   await arrived;
   socket.write("garbage\r\n\r\n");
-  expect(await untilClosed(socket)).toBe("");
+  expect(await readUntilClosed(socket)).toBe("");
 });
 
 test("a body with broken chunks is refused with 400", async () => {
@@ -200,7 +208,7 @@ test("a body with broken chunks is refused with 400", async () => {
     for (const rest of broken) {
       const socket = await open();
       socket.write(`POST ${target} HTTP/1.1\r\nhost: node\r\n${rest}`);
-      expect(await untilClosed(socket)).toMatch(/^HTTP\/1.1 400 .*"code":"request.malformed"/s);
+      expect(await readUntilClosed(socket)).toMatch(/^HTTP\/1.1 400 .*"code":"request.malformed"/s);
     }
   }
   expect(asked).toEqual([]);
@@ -221,7 +229,7 @@ test("an unknown Expect header is ignored", async () => {
   const { open } = await start();
   const socket = await open();
   socket.write("GET /status HTTP/1.1\r\nhost: node\r\nexpect: a miracle\r\n\r\n");
-  expect(await nextAnswer(socket)).toMatch(/^HTTP\/1.1 200 .*"role":"leader"/s);
+  expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 200 .*"role":"leader"/s);
 });
 
 test("connections over the limit are dropped and counted", async () => {
@@ -229,17 +237,17 @@ test("connections over the limit are dropped and counted", async () => {
   const { open, counted } = await start({}, { limits });
   const first = await open();
   const second = await open();
-  expect(await untilClosed(second)).toBe("");
+  expect(await readUntilClosed(second)).toBe("");
   expect(counted).toEqual(["http_connections_dropped_total too-many"]);
   first.write(increment("/increment"));
-  expect(await nextAnswer(first)).toMatch(/^HTTP\/1.1 200/);
+  expect(await nextResponse(first)).toMatch(/^HTTP\/1.1 200/);
 });
 
 test("fewer connections are accepted behind a gateway, so that it can still forward new ones", async () => {
   const limits = { ...httpLimits, gatewayConnectionsMax: 1 };
   const { open, counted } = await start({}, { limits, isBehindGateway: true });
   await open();
-  expect(await untilClosed(await open())).toBe("");
+  expect(await readUntilClosed(await open())).toBe("");
   expect(counted).toEqual(["http_connections_dropped_total too-many"]);
 });
 
@@ -250,13 +258,13 @@ test("idle connections up to the limit do not keep others out", async () => {
   );
   const idle = await open();
   idle.write(increment("/increment"));
-  expect(await nextAnswer(idle)).toMatch(/^HTTP\/1.1 200/);
-  const ended = untilClosed(idle);
-  await untilClosed(await open());
+  expect(await nextResponse(idle)).toMatch(/^HTTP\/1.1 200/);
+  const ended = readUntilClosed(idle);
+  await readUntilClosed(await open());
   await ended;
   const next = await open();
   next.write(increment("/increment"));
-  expect(await nextAnswer(next)).toMatch(/^HTTP\/1.1 200/);
+  expect(await nextResponse(next)).toMatch(/^HTTP\/1.1 200/);
 });
 
 test.each([
@@ -264,19 +272,19 @@ test.each([
   ["half a request", "GET /hea"],
   ["half of what HTTP/2 begins with", "PRI * HT"],
   ["what HTTP/2 begins with", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"],
-])("connections that have sent no more than %s do not keep others out", async (_what, words) => {
+])("connections that have sent no more than %s do not keep others out", async (_what, sent) => {
   const { open } = await start(
     {},
     { limits: { ...httpLimits, connectionsMax: 1, firstRequestMs: 0 } },
   );
   const silent = await open();
-  silent.write(words);
-  const ended = untilClosed(silent);
-  await untilClosed(await open());
+  silent.write(sent);
+  const ended = readUntilClosed(silent);
+  await readUntilClosed(await open());
   await ended;
   const next = await open();
   next.write(increment("/increment"));
-  expect(await nextAnswer(next)).toMatch(/^HTTP\/1.1 200/);
+  expect(await nextResponse(next)).toMatch(/^HTTP\/1.1 200/);
 });
 
 test("an address in use is a fault that names it", async () => {
@@ -298,7 +306,7 @@ test("pages of other sites change nothing, however a browser has them send it", 
   const send = async (path: string, headers: readonly string[]) => {
     const socket = await open();
     socket.write(increment(path, headers, '{"key": "YQ=="}'));
-    return Number((await nextAnswer(socket)).split(" ")[1]);
+    return Number((await nextResponse(socket)).split(" ")[1]);
   };
   const form = ["content-type: text/plain"];
   const page = [...form, "origin: https://elsewhere.example"];

@@ -23,7 +23,7 @@ async function open(limits: Partial<HttpLimits> = {}) {
 
 const key = btoa("k");
 const largePut = JSON.stringify({ key, value: btoa("x".repeat(500_000)) });
-const watching = JSON.stringify({ create_request: { key } });
+const watchBody = JSON.stringify({ create_request: { key } });
 
 test("routes respond as over HTTP/1.1, several at once on one connection", async () => {
   const { ask } = await open();
@@ -59,11 +59,11 @@ test.each([{}, { "content-length": largePut.length }])(
 
 test("a watch receives changes until its client resets the stream", async () => {
   const { ask, begin, server } = await open();
-  const watch = begin("POST", "/v3/watch").end(watching);
+  const watch = begin("POST", "/v3/watch").end(watchBody);
   expect(String(await once(watch, "data"))).toContain('"created":true');
-  const told = once(watch, "data");
+  const event = once(watch, "data");
   await ask("POST", "/v3/kv/put", JSON.stringify({ key }));
-  expect(String(await told)).toContain('"events"');
+  expect(String(await event)).toContain('"events"');
   expect(server.calls.watching().calls).toBe(1);
   watch.close(constants.NGHTTP2_CANCEL);
   await expect.poll(() => server.calls.watching().calls, patience).toBe(0);
@@ -91,7 +91,7 @@ test("a client that does not read its response loses that stream, and no other",
 
 test("open requests are limited like connections, and the oldest is reset", async () => {
   const { ask, begin } = await open({ connectionsMax: 2 });
-  const [oldest, other] = [0, 1].map(() => begin("POST", "/v3/watch").end(watching).resume());
+  const [oldest, other] = [0, 1].map(() => begin("POST", "/v3/watch").end(watchBody).resume());
   expect((await ask("GET", "/health")).head[":status"]).toBe(200);
   await expect.poll(() => oldest?.closed, patience).toBe(true);
   expect(other?.closed).toBe(false);

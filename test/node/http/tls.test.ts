@@ -7,18 +7,18 @@ import { httpLimits } from "../../../node/src/http/server.ts";
 import type { ServerTls } from "../../../node/src/http/tls.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { holdTimeouts } from "../../support/timeouts.ts";
-import { host, increment, nextAnswer, speak, start, untilClosed } from "./wire.ts";
+import { host, increment, nextResponse, readUntilClosed, setServerTls, start } from "./wire.ts";
 
-let own: ServerTls;
+let serverTls: ServerTls;
 beforeAll(async () => {
   const { certificate, privateKey } = await createTlsIdentity(host);
-  own = { certificate, privateKey, minVersion: "TLSv1.3" };
-  speak(own);
+  serverTls = { certificate, privateKey, minVersion: "TLSv1.3" };
+  setServerTls(serverTls);
 });
-afterAll(() => speak(null));
+afterAll(() => setServerTls(null));
 
 /** A connection on which nothing has been sent yet. */
-async function knock(port: number): Promise<Socket> {
+async function connectRaw(port: number): Promise<Socket> {
   const socket = connect(port, host);
   onTestFinished(() => void socket.destroy());
   socket.on("error", () => {});
@@ -26,8 +26,8 @@ async function knock(port: number): Promise<Socket> {
   return socket;
 }
 
-/** What a TLS client and the server agree on, or why they do not. */
-function agreement(port: number, options: ConnectionOptions): Promise<string> {
+/** The TLS version and ALPN protocol that a client negotiates with the server, or the error. */
+function negotiate(port: number, options: ConnectionOptions): Promise<string> {
   const socket = connectTls({ port, host, rejectUnauthorized: false, ...options });
   onTestFinished(() => void socket.destroy());
   return new Promise((resolve) => {
@@ -40,11 +40,11 @@ function agreement(port: number, options: ConnectionOptions): Promise<string> {
 
 test("a client that speaks plain HTTP is told that this port speaks TLS", async () => {
   const { server, counted, asked } = await start();
-  const socket = await knock(server.port);
+  const socket = await connectRaw(server.port);
   socket.write(increment("/increment"));
-  const answer = await untilClosed(socket);
-  expect(answer).toMatch(/^HTTP\/1.1 400 .*application\/problem\+json.*connection: close/s);
-  expect(answer).toContain("this port speaks TLS: expected an https URL");
+  const response = await readUntilClosed(socket);
+  expect(response).toMatch(/^HTTP\/1.1 400 .*application\/problem\+json.*connection: close/s);
+  expect(response).toContain("this port speaks TLS: expected an https URL");
   expect(counted).toEqual(["http_requests_total other 400"]);
   expect(asked).toEqual([]);
 });
@@ -56,10 +56,10 @@ test("a plain HTTP client that stays connected after its refusal is disconnected
   onTestFinished(() => void socket.destroy());
   const failed = new Promise((resolve) => socket.once("error", resolve));
   socket.write("GET / HTTP/1.1\r\n");
-  await nextAnswer(socket);
+  await nextResponse(socket);
   vi.advanceTimersByTime(httpLimits.headersMs);
-  const talk = setInterval(() => socket.write("x: y\r\n"), 5);
-  onTestFinished(() => clearInterval(talk));
+  const writeTimer = setInterval(() => socket.write("x: y\r\n"), 5);
+  onTestFinished(() => clearInterval(writeTimer));
   expect(await failed).toMatchObject({ code: expect.stringMatching(/^(ECONNRESET|EPIPE)$/) });
 });
 
@@ -69,39 +69,39 @@ test.each([
 ])("a client %s loses its connection, and is counted", async (_, bytes) => {
   const limits = { ...httpLimits, headersMs: 60 };
   const { server, counted, open } = await start({}, { limits });
-  const socket = await knock(server.port);
+  const socket = await connectRaw(server.port);
   socket.write(bytes);
-  await untilClosed(socket);
+  await readUntilClosed(socket);
   await expect.poll(() => counted).toContain("http_connections_dropped_total handshake");
   // The short limit holds for every handshake, and Node.js times it by the real clock. So a client may have to dial again.
   const call = async () => {
     const other = await open();
     other.write(increment("/increment", ["connection: close"]));
-    return untilClosed(other);
+    return readUntilClosed(other);
   };
   await expect.poll(call).toMatch(/^HTTP\/1.1 200/);
 });
 
 test("a broken handshake is counted, and a client that only probes the port is not", async () => {
   const { server, counted } = await start();
-  const visitor = await knock(server.port);
+  const visitor = await connectRaw(server.port);
   visitor.destroy();
-  const halfway = await knock(server.port);
+  const halfway = await connectRaw(server.port);
   halfway.write(Buffer.of(0x16, 3, 1, 2, 0, 1));
   halfway.end();
-  await untilClosed(halfway);
+  await readUntilClosed(halfway);
   expect(counted).toEqual([]);
-  const garbage = await knock(server.port);
+  const garbage = await connectRaw(server.port);
   garbage.write(Buffer.alloc(600, 0x16));
-  await untilClosed(garbage);
+  await readUntilClosed(garbage);
   await expect.poll(() => counted).toEqual(["http_connections_dropped_total handshake"]);
 });
 
 test("closing drops clients that are still in their handshake", async () => {
   const { server } = await start({}, { drainMs: 50 });
-  const [silent, halfway] = [await knock(server.port), await knock(server.port)];
+  const [silent, halfway] = [await connectRaw(server.port), await connectRaw(server.port)];
   halfway.write(Buffer.of(0x16, 3, 1, 2, 0, 1));
-  const closed = Promise.all([untilClosed(silent), untilClosed(halfway)]);
+  const closed = Promise.all([readUntilClosed(silent), readUntilClosed(halfway)]);
   await server.close();
   await closed;
 });
@@ -109,16 +109,16 @@ test("closing drops clients that are still in their handshake", async () => {
 test("a key made in the enclave is served with TLS 1.3 only, and HTTP/2 to clients that offer it", async () => {
   const { server } = await start();
   const { port } = server;
-  expect(await agreement(port, {})).toBe("TLSv1.3 without ALPN");
-  expect(await agreement(port, { ALPNProtocols: ["h2", "http/1.1"] })).toBe("TLSv1.3 h2");
-  expect(await agreement(port, { ALPNProtocols: ["http/1.1"] })).toBe("TLSv1.3 http/1.1");
-  expect(await agreement(port, { maxVersion: "TLSv1.2" })).toMatch(/PROTOCOL_VERSION/);
-  expect(await agreement(port, { ALPNProtocols: ["h2"] })).toBe("TLSv1.3 h2");
-  expect(await agreement(port, { ALPNProtocols: ["spdy"] })).toMatch(/NO_APPLICATION_PROTOCOL/);
+  expect(await negotiate(port, {})).toBe("TLSv1.3 without ALPN");
+  expect(await negotiate(port, { ALPNProtocols: ["h2", "http/1.1"] })).toBe("TLSv1.3 h2");
+  expect(await negotiate(port, { ALPNProtocols: ["http/1.1"] })).toBe("TLSv1.3 http/1.1");
+  expect(await negotiate(port, { maxVersion: "TLSv1.2" })).toMatch(/PROTOCOL_VERSION/);
+  expect(await negotiate(port, { ALPNProtocols: ["h2"] })).toBe("TLSv1.3 h2");
+  expect(await negotiate(port, { ALPNProtocols: ["spdy"] })).toMatch(/NO_APPLICATION_PROTOCOL/);
 });
 
 test("an ordinary certificate is served with TLS 1.2 as well", async () => {
-  const { server } = await start({}, { tls: { ...own, minVersion: "TLSv1.2" } });
-  expect(await agreement(server.port, { maxVersion: "TLSv1.2" })).toBe("TLSv1.2 without ALPN");
-  expect(await agreement(server.port, {})).toBe("TLSv1.3 without ALPN");
+  const { server } = await start({}, { tls: { ...serverTls, minVersion: "TLSv1.2" } });
+  expect(await negotiate(server.port, { maxVersion: "TLSv1.2" })).toBe("TLSv1.2 without ALPN");
+  expect(await negotiate(server.port, {})).toBe("TLSv1.3 without ALPN");
 });

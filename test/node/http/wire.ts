@@ -13,14 +13,14 @@ export const host = "127.0.0.1";
 let tls: ServerTls | null = null;
 
 /** Sets the TLS of servers that start from now on; null for none. */
-export function speak(how: ServerTls | null): void {
-  tls = how;
+export function setServerTls(serverTls: ServerTls | null): void {
+  tls = serverTls;
 }
 
 /** The server ends with the test. */
 export async function start(overrides: Partial<NodeApi> = {}, options: Partial<HttpOptions> = {}) {
-  const parts = fixture(overrides);
-  const server = await startHttp({ ...parts, host, port: 0, tls, drainMs: 2_000, ...options });
+  const appOptions = fixture(overrides);
+  const server = await startHttp({ ...appOptions, host, port: 0, tls, drainMs: 2_000, ...options });
   const sockets: Socket[] = [];
   onTestFinished(async () => {
     for (const socket of sockets) socket.destroy();
@@ -40,22 +40,22 @@ export async function start(overrides: Partial<NodeApi> = {}, options: Partial<H
     });
     return socket;
   };
-  return { ...parts, server, open };
+  return { ...appOptions, server, open };
 }
 
 /** Everything that the server sends until it closes the connection. */
-export async function untilClosed(socket: Socket): Promise<string> {
+export async function readUntilClosed(socket: Socket): Promise<string> {
   let text = "";
   socket.setEncoding("latin1").on("data", (piece) => {
     text += piece;
   });
-  // To TLS, an end before the handshake's is an error. Here it counts as an end.
+  // TLS reports a close during the handshake as an error. Here it counts as a normal close.
   if (!socket.closed) await new Promise((resolve) => socket.once("close", resolve));
   return text;
 }
 
-/** The next answer on a connection that stays open. */
-export async function nextAnswer(socket: Socket): Promise<string> {
+/** Reads the next response on a connection that stays open. */
+export async function nextResponse(socket: Socket): Promise<string> {
   let text = "";
   for (;;) {
     const [piece] = await once(socket, "data");
@@ -78,7 +78,7 @@ export const increment = (target: string, headers: readonly string[] = [], body 
 export const json = "content-type: application/json";
 
 /** A service whose commands wait until they are released. */
-export function held() {
+export function createBlockingService() {
   const waiting: (() => void)[] = [];
   const arrived = Promise.withResolvers<void>();
   const service: Partial<NodeApi> = {
@@ -90,7 +90,7 @@ export function held() {
     },
   };
   const letGo = (): void => {
-    for (const go of waiting) go();
+    for (const release of waiting) release();
   };
   return { service, arrived: arrived.promise, letGo };
 }

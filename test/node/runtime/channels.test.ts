@@ -1,4 +1,4 @@
-/** The core takes a member's vote at its word, so the runtime lets through only votes that the member has signed. */
+/** The core does not verify votes, so the runtime lets through only votes that the member has signed. */
 import { setImmediate as turn } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import type { NoConfidence, Removal } from "../../../node/src/consensus/message.ts";
@@ -11,16 +11,16 @@ import type { Runner } from "../../../node/src/runtime/runner.ts";
 import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { a, b, c, d } from "../consensus/boots.ts";
-import { serving } from "../consensus/protocol/cluster.ts";
-import { rosterOfBoots, viewOf, voteOf } from "../consensus/support.ts";
+import { createServingCluster } from "../consensus/protocol/cluster.ts";
+import { makeRoster, makeView, makeVote } from "../consensus/support.ts";
 import { dayMs, startMachine } from "./clock/machine.ts";
 
-const view = viewOf(rosterOfBoots([a, b, c]), 5, a);
+const view = makeView(makeRoster([a, b, c]), 5, a);
 
 /** What a node in mandate 5 does with a vote from B. */
 type Options = Parameters<typeof createPeerEvents>[2];
 
-async function hear(vote: NoConfidence | Removal, signer: MemberId | null) {
+async function deliverVote(vote: NoConfidence | Removal, signer: MemberId | null) {
   const [input, refreshView] = [vi.fn(), vi.fn()];
   const { count, counted } = recordingCount();
   const runner = { input, replica: () => ({ view }) } as unknown as Runner;
@@ -43,7 +43,7 @@ async function hear(vote: NoConfidence | Removal, signer: MemberId | null) {
 const dropped = { inputs: [], refreshes: 0, counted: [] };
 
 describe.each([
-  ["no confidence", (number: number, about = c) => voteOf(number, about, 100)],
+  ["no confidence", (number: number, about = c) => makeVote(number, about, 100)],
   [
     "removal",
     (number: number, { member } = c): Removal => {
@@ -52,30 +52,30 @@ describe.each([
   ],
 ])("a vote of %s", (_, vote) => {
   test("reaches the core with its sender's signature", async () => {
-    const { inputs } = await hear(vote(5), b.member);
+    const { inputs } = await deliverVote(vote(5), b.member);
     expect(inputs).toEqual([{ kind: "received", from: b, message: vote(5) }]);
   });
 
   test("is refused and counted if its signature is invalid or from another member", async () => {
     const counted = [["peer_rejected_total", { reason: "vote-signature" }]];
     for (const signer of [c.member, null]) {
-      expect(await hear(vote(5), signer)).toEqual({ ...dropped, counted });
+      expect(await deliverVote(vote(5), signer)).toEqual({ ...dropped, counted });
     }
   });
 
   test("is dropped if its mandate is over", async () => {
-    expect(await hear(vote(4), b.member)).toEqual(dropped);
+    expect(await deliverVote(vote(4), b.member)).toEqual(dropped);
   });
 
   test("triggers a read of the contract if its mandate or member is not known yet", async () => {
     for (const early of [vote(6), vote(5, d)]) {
-      expect(await hear(early, b.member)).toEqual({ ...dropped, refreshes: 1 });
+      expect(await deliverVote(early, b.member)).toEqual({ ...dropped, refreshes: 1 });
     }
   });
 });
 
 test("a member that starts with a wrong clock takes the others' time as soon as a channel opens", async () => {
-  function eventsOf({ clock }: ReturnType<typeof startMachine>, request?: Peers["request"]) {
+  function createEvents({ clock }: ReturnType<typeof startMachine>, request?: Peers["request"]) {
     const membership = { valid: new Map(), outgoing: new Map() };
     const replica = () => ({ view, membership, setup: { self: a } });
     const runner = { input: vi.fn(), replica } as unknown as Runner;
@@ -88,13 +88,13 @@ test("a member that starts with a wrong clock takes the others' time as soon as 
   }
   const [right, wrong] = [startMachine(), startMachine(-400 * dayMs)];
   right.clock.recordPendingBlock(right.time.trueMs);
-  eventsOf(wrong, (_to, request) => eventsOf(right).request(a, request)).connected(b);
+  createEvents(wrong, (_to, request) => createEvents(right).request(a, request)).connected(b);
   await turn();
   expect(wrong.errorMs()).toBe(0);
 });
 
 test("a leader starts a round for a follower's read only if the request does not confirm it", async () => {
-  const leader = serving([a, b, c]).replica(a);
+  const leader = createServingCluster([a, b, c]).replica(a);
   const round = vi.fn<Calls["read"]>(async () => ({ index: 1, term: term(1) }));
   const runner: Partial<Runner> = { replica: () => leader };
   const calls: Partial<Calls> = { read: round };
@@ -118,12 +118,12 @@ test("a leader limits the bytes of forwarded commands", async () => {
     peers: () => null,
   });
   const payload = new Uint8Array(commandBytesMax);
-  const passOn = () => events.request(b, { kind: "command", payload });
-  const admitted = Array.from({ length: 64 }, passOn);
-  expect(await passOn()).toMatchObject({ kind: "failed", fault: { code: "overloaded" } });
+  const forward = () => events.request(b, { kind: "command", payload });
+  const admitted = Array.from({ length: 64 }, forward);
+  expect(await forward()).toMatchObject({ kind: "failed", fault: { code: "overloaded" } });
   expect(propose).toHaveBeenCalledTimes(64);
   calls.abandon();
   await Promise.all(admitted);
-  void passOn();
+  void forward();
   expect(propose).toHaveBeenCalledTimes(65);
 });

@@ -1,4 +1,4 @@
-/** What waits in memory while the disk completes no write. */
+/** Writes and messages that queue in memory while the disk is stalled. */
 import { expect, test } from "vitest";
 import type { Send, Write } from "../../../node/src/consensus/effect.ts";
 import { append, compact, logAfter, origin } from "../../../node/src/consensus/state/log.ts";
@@ -6,17 +6,23 @@ import { createGroupWriter, heldSendsMax } from "../../../node/src/runtime/group
 import { closedError } from "../../../node/src/storage/writeRetrier.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { b } from "../consensus/boots.ts";
-import { reportOf } from "../consensus/support.ts";
-import { appending, firstEntries, openNoting, promised, snapshotAt } from "../storage/sample.ts";
+import { makeReport } from "../consensus/support.ts";
+import {
+  firstEntries,
+  makeAppendWrite,
+  openTestJournal,
+  promised,
+  snapshotAt,
+} from "../storage/sample.ts";
 
 const entries = firstEntries(100);
-const snapshotOf = (index: number) => snapshotAt(entries[index - 1] ?? expect.fail());
-const ofEntries = (from: number, to: number) => appending(entries.slice(from, to));
+const makeSnapshot = (index: number) => snapshotAt(entries[index - 1] ?? expect.fail());
+const makeEntriesWrite = (from: number, to: number) => makeAppendWrite(entries.slice(from, to));
 
 /** A writer whose first group, with entry 1, does not reach the journal until `release`. */
 async function stalledWriter() {
   const directory = temporaryFolder();
-  const { journal } = await openNoting(directory);
+  const { journal } = await openTestJournal(directory);
   const { promise: released, resolve } = Promise.withResolvers<void>();
   const groups: (readonly Write[])[] = [];
   const sent: Send[] = [];
@@ -42,22 +48,22 @@ async function stalledWriter() {
     resolve();
     await expect.poll(() => durableIndex).toBe(lastIndex);
     await journal.close();
-    return (await openNoting(directory)).journal.recovered;
+    return (await openTestJournal(directory)).journal.recovered;
   }
-  persist([ofEntries(0, 1)], 0, 1);
+  persist([makeEntriesWrite(0, 1)], 0, 1);
   return { writer, persist, release, groups, sent };
 }
 
 test("a snapshot replaces waiting entries that the replica has dropped, and nothing is lost", async () => {
   const { persist, release, groups } = await stalledWriter();
-  persist([{ kind: "promise", promised: promised(4) }, ofEntries(1, 90)], 0, 90);
-  persist([{ kind: "snapshot", snapshot: snapshotOf(80), keepAfter: 70 }], 70, 90);
-  persist([ofEntries(90, 100)], 70, 100);
+  persist([{ kind: "promise", promised: promised(4) }, makeEntriesWrite(1, 90)], 0, 90);
+  persist([{ kind: "snapshot", snapshot: makeSnapshot(80), keepAfter: 70 }], 70, 90);
+  persist([makeEntriesWrite(90, 100)], 70, 100);
 
   const recovered = await release(100);
   expect(recovered).toEqual({
     promised: promised(4),
-    snapshot: snapshotOf(80),
+    snapshot: makeSnapshot(80),
     entries: entries.slice(80),
   });
   const written = groups.flat().flatMap((one) => (one.kind === "entries" ? one.entries : []));
@@ -66,8 +72,8 @@ test("a snapshot replaces waiting entries that the replica has dropped, and noth
 
 test("a snapshot is written beside waiting entries that the replica still holds", async () => {
   const { persist, release, groups } = await stalledWriter();
-  persist([ofEntries(1, 90)], 0, 90);
-  persist([{ kind: "snapshot", snapshot: snapshotOf(80), keepAfter: 1 }], 1, 90);
+  persist([makeEntriesWrite(1, 90)], 0, 90);
+  persist([{ kind: "snapshot", snapshot: makeSnapshot(80), keepAfter: 1 }], 1, 90);
   await release(90);
   expect(groups.flat().map(({ kind }) => kind)).toEqual(["entries", "snapshot", "entries"]);
 });
@@ -75,16 +81,16 @@ test("a snapshot is written beside waiting entries that the replica still holds"
 test("only the newest of the leader's snapshots waits", async () => {
   const { persist, release, groups } = await stalledWriter();
   for (const index of [20, 40, 60]) {
-    persist([{ kind: "install", snapshot: snapshotOf(index) }], index, index);
+    persist([{ kind: "install", snapshot: makeSnapshot(index) }], index, index);
   }
-  expect((await release(60)).snapshot).toEqual(snapshotOf(60));
+  expect((await release(60)).snapshot).toEqual(makeSnapshot(60));
   expect(groups.flat().map(({ kind }) => kind)).toEqual(["entries", "install"]);
 });
 
 test("a damaged disk's mark is still removed, after the snapshot that replaces the waiting entries", async () => {
   const { persist, release, groups } = await stalledWriter();
-  persist([ofEntries(1, 90), { kind: "clear-damage" }], 0, 90);
-  persist([{ kind: "snapshot", snapshot: snapshotOf(80), keepAfter: 70 }], 70, 90);
+  persist([makeEntriesWrite(1, 90), { kind: "clear-damage" }], 0, 90);
+  persist([{ kind: "snapshot", snapshot: makeSnapshot(80), keepAfter: 70 }], 70, 90);
   await release(90);
   expect(groups[1]?.map(({ kind }) => kind)).toEqual(["install", "entries", "clear-damage"]);
 });
@@ -93,7 +99,7 @@ test("only the newest messages wait", async () => {
   const { writer, release, sent } = await stalledWriter();
   const count = 3 * heldSendsMax;
   for (let commitIndex = 1; commitIndex <= count; commitIndex += 1) {
-    writer.send({ kind: "send", to: b, message: reportOf(1, { commitIndex }), after: "durable" });
+    writer.send({ kind: "send", to: b, message: makeReport(1, { commitIndex }), after: "durable" });
   }
   expect(sent).toEqual([]);
   await release(1);
@@ -114,7 +120,7 @@ test("a snapshot that is given up when the journal closes is not a defect, but a
     () => undefined,
   );
   for (const index of [10, 20]) {
-    const writes: Write[] = [{ kind: "snapshot", snapshot: snapshotOf(index), keepAfter: index }];
+    const writes: Write[] = [{ kind: "snapshot", snapshot: makeSnapshot(index), keepAfter: index }];
     writer.persist({ kind: "persist", writes }, { log: logAfter(origin), promised: null });
   }
   await expect.poll(() => defects).toEqual([other]);

@@ -3,7 +3,7 @@ import { term } from "../../../node/src/consensus/state/ids.ts";
 import { append, logAfter, origin } from "../../../node/src/consensus/state/log.ts";
 import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import { batchMax, createIntake, uncommittedBytesMax } from "../../../node/src/runtime/intake.ts";
-import { chain } from "../consensus/support.ts";
+import { makeEntries } from "../consensus/support.ts";
 
 const leadership = { term: term(2), stage: "active", wasActiveBefore: false };
 const leader = { leadership, log: logAfter(origin), commitIndex: 0 } as Replica;
@@ -15,12 +15,12 @@ const wasActiveBefore = {
 } as Replica;
 const none = new Uint8Array();
 
-function open() {
-  const log = { underWay: 0, isReady: true, isOverloaded: false };
+function setUp() {
+  const log = { inFlight: 0, isReady: true, isOverloaded: false };
   const givenUp = new Set<number>();
   const intake = createIntake({
     wallMs: () => 7,
-    uncommitted: () => log.underWay,
+    uncommitted: () => log.inFlight,
     isReady: () => log.isReady,
     isOverloaded: () => log.isOverloaded,
     isAwaited: (ticket) => !givenUp.has(ticket),
@@ -37,14 +37,14 @@ function open() {
 }
 
 test("a single command is proposed immediately", () => {
-  const { propose, taken } = open();
+  const { propose, taken } = setUp();
   propose(1);
   expect(taken(leader)).toBe(1);
   expect(taken(leader)).toBe(0);
 });
 
 test("5.11 an overloaded leader takes 1 MB of commands a second, and all reads", () => {
-  const { log, intake, taken } = open();
+  const { log, intake, taken } = setUp();
   const at = (nowMs: number) => ({ ...leader, nowMs });
   const proposeLarge = (ticket: number) => intake.propose(ticket, new Uint8Array(500_000));
   log.isOverloaded = true;
@@ -60,8 +60,8 @@ test("5.11 an overloaded leader takes 1 MB of commands a second, and all reads",
 });
 
 test("commands are held back while more are in flight than waiting", () => {
-  const { log, propose, taken } = open();
-  log.underWay = 10;
+  const { log, propose, taken } = setUp();
+  log.inFlight = 10;
   propose(9);
   expect(taken(leader)).toBe(0);
   propose(1);
@@ -69,7 +69,7 @@ test("commands are held back while more are in flight than waiting", () => {
 });
 
 test("abandoned commands take no room in a batch", () => {
-  const { givenUp, intake, propose, taken } = open();
+  const { givenUp, intake, propose, taken } = setUp();
   propose(3 * batchMax);
   for (let ticket = 1; ticket <= 3 * batchMax; ticket += 1) if (ticket !== 700) givenUp.add(ticket);
   expect(intake.takeCalls(leader)).toMatchObject([{ commands: [{ ticket: 700 }] }]);
@@ -77,7 +77,7 @@ test("abandoned commands take no room in a batch", () => {
 });
 
 test("one turn takes one batch, in the order of the calls", () => {
-  const { intake, propose } = open();
+  const { intake, propose } = setUp();
   propose(batchMax + 5);
   const [first] = intake.takeCalls(leader);
   const [second] = intake.takeCalls(leader);
@@ -89,23 +89,23 @@ test("one turn takes one batch, in the order of the calls", () => {
 });
 
 test("further commands wait while two full batches are in flight", () => {
-  const { log, propose, taken } = open();
+  const { log, propose, taken } = setUp();
   propose(10 * batchMax);
-  log.underWay = 2 * batchMax;
+  log.inFlight = 2 * batchMax;
   expect(taken(leader)).toBe(0);
-  log.underWay -= 1;
+  log.inFlight -= 1;
   expect(taken(leader)).toBe(batchMax);
 });
 
 test("a follower passes commands to the core to be declined, instead of holding them", () => {
-  const { log, propose, taken } = open();
-  log.underWay = 10 * batchMax;
+  const { log, propose, taken } = setUp();
+  log.inFlight = 10 * batchMax;
   propose(1);
   expect(taken(follower)).toBe(1);
 });
 
 test("calls wait while the same leader moves to a new term", () => {
-  const { intake, propose, taken } = open();
+  const { intake, propose, taken } = setUp();
   propose(3);
   intake.read(4);
   expect(intake.takeCalls(wasActiveBefore)).toEqual([]);
@@ -113,7 +113,7 @@ test("calls wait while the same leader moves to a new term", () => {
 });
 
 test("reads are merged into one input, and inputs keep their order", () => {
-  const { intake } = open();
+  const { intake } = setUp();
   intake.read(1);
   intake.read(2);
   expect(intake.takeCalls(leader)).toEqual([{ kind: "read", tickets: [1, 2] }]);
@@ -127,13 +127,13 @@ test("reads are merged into one input, and inputs keep their order", () => {
 });
 
 test("large commands are proposed in small batches", () => {
-  const { intake, taken } = open();
+  const { intake, taken } = setUp();
   for (let ticket = 1; ticket <= 3; ticket += 1) intake.propose(ticket, new Uint8Array(400_000));
   expect([taken(leader), taken(leader), taken(leader)]).toEqual([1, 1, 1]);
 });
 
 test("no command is executed before the state is ready", () => {
-  const { log, propose, taken } = open();
+  const { log, propose, taken } = setUp();
   log.isReady = false;
   propose(2);
   expect(taken(leader)).toBe(0);
@@ -142,9 +142,9 @@ test("no command is executed before the state is ready", () => {
 });
 
 test("commands wait while the uncommitted log is large, even if its callers have given up", () => {
-  const { propose, taken } = open();
+  const { propose, taken } = setUp();
   const bytes = new Uint8Array(uncommittedBytesMax / 2);
-  const entries = chain([
+  const entries = makeEntries([
     [2, { kind: "mark" }],
     [2, { kind: "mark" }],
   ]).map((entry) => ({ ...entry, bytes }));
@@ -155,7 +155,7 @@ test("commands wait while the uncommitted log is large, even if its callers have
 });
 
 test("abandoned commands are dropped even while the state is not ready", () => {
-  const { log, givenUp, propose, taken } = open();
+  const { log, givenUp, propose, taken } = setUp();
   log.isReady = false;
   propose(1);
   givenUp.add(1);

@@ -4,33 +4,33 @@ import type { Append, Message } from "../../../node/src/consensus/message.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
 import { createOutbox, holdMs, sameAckMs, unheldMax } from "../../../node/src/runtime/outbox.ts";
 import {
-  ackOf,
-  appendOf,
-  bootOf,
-  chain,
   command,
-  lastOf,
-  reportOf,
-  rosterOfBoots,
-  viewOf,
+  lastPosition,
+  makeAck,
+  makeAppend,
+  makeBoot,
+  makeEntries,
+  makeReport,
+  makeRoster,
+  makeView,
 } from "../consensus/support.ts";
 
-const [leader, follower] = [bootOf(0), bootOf(1)];
-const view = viewOf(rosterOfBoots([leader, follower]), 1, leader);
-const entries = chain(Array.from({ length: 2_000 }, () => [1, command(7)] as const));
+const [leader, follower] = [makeBoot(0), makeBoot(1)];
+const view = makeView(makeRoster([leader, follower]), 1, leader);
+const entries = makeEntries(Array.from({ length: 2_000 }, () => [1, command(7)] as const));
 const positionAt = (index: number) =>
-  index === 0 ? origin : lastOf(entries.slice(index - 1, index));
+  index === 0 ? origin : lastPosition(entries.slice(index - 1, index));
 
 const entry = (index: number): Append =>
-  appendOf(view, {
+  makeAppend(view, {
     previous: positionAt(index - 1),
     entries: entries.slice(index - 1, index),
     commitIndex: index - 1,
   });
 const commit = (index: number, round = 0): Append =>
-  appendOf(view, { previous: positionAt(index), commitIndex: index, round });
+  makeAppend(view, { previous: positionAt(index), commitIndex: index, round });
 
-function open() {
+function setUp() {
   const sent: Message[] = [];
   const outbox = createOutbox((_, message) => sent.push(message), Date.now);
   const send = (...messages: readonly Message[]) => {
@@ -42,7 +42,7 @@ function open() {
 beforeEach(() => void vi.useFakeTimers());
 
 test("the next append carries the previous commit, and only the last commit is sent alone", () => {
-  const { sent, send } = open();
+  const { sent, send } = setUp();
   send(entry(1), commit(1), entry(2), commit(2));
   expect(sent).toEqual([entry(1), entry(2)]);
   vi.advanceTimersByTime(holdMs);
@@ -50,7 +50,7 @@ test("the next append carries the previous commit, and only the last commit is s
 });
 
 test("commits of writes that are far apart hardly ever wait", () => {
-  const { sent, send } = open();
+  const { sent, send } = setUp();
   const waited = entries.filter(({ index }) => {
     send(entry(index), commit(index));
     const isHeld = sent.length < 2 * index;
@@ -62,17 +62,17 @@ test("commits of writes that are far apart hardly ever wait", () => {
 });
 
 test("a round of confirmation never waits", () => {
-  const { sent, send } = open();
+  const { sent, send } = setUp();
   send(entry(1), commit(1, 1));
   expect(sent).toEqual([entry(1), commit(1, 1)]);
 });
 
 test("a held message is sent before another message, a message to another boot, or a flush", () => {
-  const [first, second, third] = [open(), open(), open()];
+  const [first, second, third] = [setUp(), setUp(), setUp()];
   for (const { send } of [first, second, third]) send(entry(1), commit(1));
-  first.send(reportOf(1));
-  expect(first.sent).toEqual([entry(1), commit(1), reportOf(1)]);
-  second.outbox.send(bootOf(1, 2), entry(2));
+  first.send(makeReport(1));
+  expect(first.sent).toEqual([entry(1), commit(1), makeReport(1)]);
+  second.outbox.send(makeBoot(1, 2), entry(2));
   expect(second.sent).toEqual([entry(1), commit(1), entry(2)]);
   third.outbox.flush();
   vi.advanceTimersByTime(holdMs);
@@ -80,8 +80,8 @@ test("a held message is sent before another message, a message to another boot, 
 });
 
 test("a duplicate ack is dropped, except for a heartbeat or a new round", () => {
-  const { sent, send } = open();
-  const ack = ackOf(1, positionAt(1));
+  const { sent, send } = setUp();
+  const ack = makeAck(1, positionAt(1));
   const confirming = { ...ack, round: 1 };
   send(ack, ack, confirming, confirming);
   vi.advanceTimersByTime(sameAckMs);
@@ -92,8 +92,8 @@ test("a duplicate ack is dropped, except for a heartbeat or a new round", () => 
 test("in any order, only announcements are left out, and the follower learns the last commit", () => {
   const steps = fc.array(fc.constantFrom("entry", "commit", "round", "report", "wait"));
   const property = fc.property(steps, (drawn) => {
-    const { sent, send } = open();
-    const given: Message[] = [];
+    const { sent, send } = setUp();
+    const submitted: Message[] = [];
     let [index, round] = [0, 0];
     for (const step of drawn) {
       if (step === "wait") {
@@ -103,18 +103,18 @@ test("in any order, only announcements are left out, and the follower learns the
       if (step === "entry") index += 1;
       if (step === "round") round += 1;
       const append = step === "entry" ? { ...entry(index), round } : commit(index, round);
-      const message = step === "report" ? reportOf(1) : append;
-      given.push(message);
+      const message = step === "report" ? makeReport(1) : append;
+      submitted.push(message);
       send(message);
     }
     vi.advanceTimersByTime(holdMs);
-    expect(sent).toEqual(given.filter((message) => sent.includes(message)));
-    for (const [at, message] of given.entries()) {
+    expect(sent).toEqual(submitted.filter((message) => sent.includes(message)));
+    for (const [at, message] of submitted.entries()) {
       if (sent.includes(message)) continue;
       expect(message).toMatchObject({ kind: "append", entries: [] });
-      const { commitIndex, round: itsRound } = message as Append;
-      expect(given[at + 1]).toMatchObject({ commitIndex, round: itsRound });
-      expect(sent).toContain(given[at + 1]);
+      const { commitIndex, round: messageRound } = message as Append;
+      expect(submitted[at + 1]).toMatchObject({ commitIndex, round: messageRound });
+      expect(sent).toContain(submitted[at + 1]);
     }
   });
   fc.assert(property, { seed: 1, numRuns: 300 });

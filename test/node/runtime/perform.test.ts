@@ -11,19 +11,19 @@ import type { ExternalEffect } from "../../../node/src/runtime/runner.ts";
 import { createReplicated } from "../../../node/src/runtime/state/replicated.ts";
 import { storeOptions, versionRaised } from "../../support/raising.ts";
 import { recordingLog } from "../../support/recorders.ts";
-import { bootOf, chain, setupOf } from "../consensus/support.ts";
+import { makeBoot, makeEntries, makeSetup } from "../consensus/support.ts";
 
 const signature = `0x${"1b".repeat(65)}`;
 
 /** A performer of a replica that has committed a command and, at index 2, a mark. */
-function open(sign: () => Promise<string> = () => Promise.resolve(signature)) {
+function setUp(sign: () => Promise<string> = () => Promise.resolve(signature)) {
   const inputs: Input[] = [];
   const signed: Checkpoint[] = [];
   const halts: { exitCode: number; why: string }[] = [];
   const { log, lines } = recordingLog();
   const limits = { commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 10 };
   const calls = createCalls(limits, () => 0);
-  const replica = boot(setupOf(bootOf(0)), { promised: null, snapshot: null, entries: [] }, 0);
+  const replica = boot(makeSetup(makeBoot(0)), { promised: null, snapshot: null, entries: [] }, 0);
   const performer = createPerformer({
     replicated: createReplicated(storeOptions),
     calls,
@@ -44,14 +44,14 @@ function open(sign: () => Promise<string> = () => Promise.resolve(signature)) {
     onHalt: (exitCode, why) => halts.push({ exitCode, why }),
   });
   const perform = (effect: ExternalEffect): void => performer(effect, replica);
-  const begun = chain([
+  const initialEntries = makeEntries([
     [1, versionRaised],
     [1, { kind: "mark" }],
   ]);
-  perform({ kind: "commit", entries: begun });
+  perform({ kind: "commit", entries: initialEntries });
   const [hashed] = inputs.splice(0);
   if (hashed?.kind !== "state-hashed") expect.fail();
-  const following = (body: Body): Entry[] => chain([[1, body]], begun[1]);
+  const following = (body: Body): Entry[] => makeEntries([[1, body]], initialEntries[1]);
   return { perform, following, hashed, calls, inputs, signed, halts, lines };
 }
 
@@ -64,12 +64,12 @@ const checkpointAt = (index: number, stateHash: Hash): Checkpoint => ({
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
 test("a mark produces the hash of the state at its index", () => {
-  const { hashed } = open();
+  const { hashed } = setUp();
   expect(hashed).toEqual({ kind: "state-hashed", index: 2, stateHash: expect.any(String) });
 });
 
 test("a checkpoint that matches this replica's state is signed", async () => {
-  const { perform, hashed, inputs, signed } = open();
+  const { perform, hashed, inputs, signed } = setUp();
   const checkpoint = checkpointAt(2, hashed.stateHash);
   perform({ kind: "sign-checkpoint", checkpoint });
   await turn();
@@ -78,7 +78,7 @@ test("a checkpoint that matches this replica's state is signed", async () => {
 });
 
 test("a checkpoint whose mark was not applied here is not signed", async () => {
-  const { perform, hashed, inputs, signed, halts, lines } = open();
+  const { perform, hashed, inputs, signed, halts, lines } = setUp();
   perform({ kind: "sign-checkpoint", checkpoint: checkpointAt(1, hashed.stateHash) });
   await turn();
   expect([...inputs, ...signed, ...halts]).toEqual([]);
@@ -86,7 +86,7 @@ test("a checkpoint whose mark was not applied here is not signed", async () => {
 });
 
 test("a checkpoint of a different state is never signed, and halts the process", async () => {
-  const { perform, inputs, signed, halts } = open();
+  const { perform, inputs, signed, halts } = setUp();
   perform({ kind: "sign-checkpoint", checkpoint: checkpointAt(2, noHash) });
   await turn();
   expect([...inputs, ...signed]).toEqual([]);
@@ -94,7 +94,9 @@ test("a checkpoint of a different state is never signed, and halts the process",
 });
 
 test("a signing failure is logged, and has no other effect", async () => {
-  const { perform, hashed, inputs, halts, lines } = open(() => Promise.reject(new Error("no key")));
+  const { perform, hashed, inputs, halts, lines } = setUp(() =>
+    Promise.reject(new Error("no key")),
+  );
   perform({ kind: "sign-checkpoint", checkpoint: checkpointAt(2, hashed.stateHash) });
   await turn();
   expect([...inputs, ...halts]).toEqual([]);
@@ -102,7 +104,7 @@ test("a signing failure is logged, and has no other effect", async () => {
 });
 
 test("a divergence ends the process with both hashes and the index", () => {
-  const { perform, following, hashed, halts, lines } = open();
+  const { perform, following, hashed, halts, lines } = setUp();
   const checkpoint = checkpointAt(2, noHash);
   perform({ kind: "commit", entries: following({ kind: "checkpoint", checkpoint }) });
   expect(halts).toEqual([{ exitCode: exitInvariant, why: expect.any(String) }]);
@@ -114,7 +116,7 @@ test("a divergence ends the process with both hashes and the index", () => {
 });
 
 test("a state that has diverged is neither captured nor read, and nothing is signed after", async () => {
-  const { perform, following, hashed, calls, inputs, signed, halts } = open();
+  const { perform, following, hashed, calls, inputs, signed, halts } = setUp();
   let readable = false;
   const reading = calls.applied(3).then(() => {
     readable = true;
@@ -129,7 +131,7 @@ test("a state that has diverged is neither captured nor read, and nothing is sig
   expect(readable).toBe(false);
 
   // With the right checkpoint, the same commit is captured and read.
-  const other = open();
+  const other = setUp();
   const right = checkpointAt(2, other.hashed.stateHash);
   other.perform({
     kind: "commit",
@@ -145,7 +147,7 @@ test("a signature that arrives after a halt is dropped", async () => {
   const pending = new Promise<string>((resolve) => {
     finish = resolve;
   });
-  const { perform, hashed, inputs, signed, halts } = open(() => pending);
+  const { perform, hashed, inputs, signed, halts } = setUp(() => pending);
   perform({ kind: "sign-checkpoint", checkpoint: checkpointAt(2, hashed.stateHash) });
   perform({ kind: "halt", reason: "replaced", detail: "another boot" });
   finish(signature);
@@ -178,7 +180,7 @@ test.each([
   ["no-confidence-withdrawn", "", "withdrew the vote of no confidence in node1"],
   ["became-leader", "", "became-leader"],
 ])("the note %s %s is logged as one line: %s", (event, cause, sentence) => {
-  const { perform, lines } = open();
+  const { perform, lines } = setUp();
   const detail = { leader: "0x1", successor: "0x2", mandate: 3, cause, waitedMs: 1_024 };
   perform({ kind: "note", severity: "info", event, detail });
   expect(lines).toMatchObject([{ level: "info", fields: { event, ...detail }, sentence }]);

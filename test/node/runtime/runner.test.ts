@@ -5,8 +5,8 @@ import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import type { Journal } from "../../../node/src/runtime/ports.ts";
 import { startRunner } from "../../../node/src/runtime/runner.ts";
 import { a, b, c } from "../consensus/boots.ts";
-import { serving } from "../consensus/protocol/cluster.ts";
-import { hear, messagesOf, propose } from "../consensus/support.ts";
+import { createServingCluster } from "../consensus/protocol/cluster.ts";
+import { findMessages, propose, receive } from "../consensus/support.ts";
 
 /** Gives the replica an input that it must write, and waits until the runner has nothing left to do. */
 async function runUntilWritten(replica: Replica, input: Input, isOverloaded = () => false) {
@@ -38,14 +38,14 @@ async function runUntilWritten(replica: Replica, input: Input, isOverloaded = ()
 }
 
 test("a leader counts its finished write without waiting for another input", async () => {
-  const { runner } = await runUntilWritten(serving([a]).replica(a), propose(1));
+  const { runner } = await runUntilWritten(createServingCluster([a]).replica(a), propose(1));
   expect(runner.replica().commitIndex).toBe(2);
 });
 
 test("a follower acknowledges a finished write at once, and records it with the next input", async () => {
-  const cluster = serving([a, b, c]);
-  const [append = expect.unreachable()] = messagesOf(cluster.take(a, propose(1)), "append", b);
-  const { runner, send } = await runUntilWritten(cluster.replica(b), hear(a, append));
+  const cluster = createServingCluster([a, b, c]);
+  const [append = expect.unreachable()] = findMessages(cluster.take(a, propose(1)), "append", b);
+  const { runner, send } = await runUntilWritten(cluster.replica(b), receive(a, append));
   expect(send.mock.calls).toMatchObject([[{ message: { kind: "ack", matchIndex: 2 } }]]);
   expect(runner.replica().durable.lastIndex).toBe(1);
 
@@ -55,20 +55,20 @@ test("a follower acknowledges a finished write at once, and records it with the 
 });
 
 test("5.11 an overloaded follower repeats its last position, until it has caught up", async () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const nextAppend = () => {
-    const [append = expect.unreachable()] = messagesOf(cluster.take(a, propose(1)), "append", b);
+    const [append = expect.unreachable()] = findMessages(cluster.take(a, propose(1)), "append", b);
     return append;
   };
   const [first, second] = [nextAppend(), nextAppend()];
   let isOverloaded = true;
   const { runner, send } = await runUntilWritten(
     cluster.replica(b),
-    hear(a, first),
+    receive(a, first),
     () => isOverloaded,
   );
   const deliver = async (append: typeof first) => {
-    runner.input(hear(a, append));
+    runner.input(receive(a, append));
     await nextTurn();
     await nextTurn();
   };

@@ -1,70 +1,74 @@
-/** The calls to which those of earlier systems lead, depending on the request. */
+/** Aliases map the routes of earlier systems to current calls, depending on the request. */
 import { expect, test } from "vitest";
 import { resolveAlias, translateFields } from "../../../node/src/framework/alias.ts";
 import { aliases } from "../../../node/src/services/aliases.ts";
 import { services } from "../../../node/src/services/registry.ts";
 
 const calls = new Map(services.flatMap((of) => of.calls.map((call) => [call.route, call])));
-const aliasOf = (route: string) => aliases.find((one) => one.route === route) ?? expect.fail();
-const bodyOf = (route: string, body: object) => {
-  const alias = aliasOf(route);
+const findAlias = (route: string) => aliases.find((one) => one.route === route) ?? expect.fail();
+const translateBody = (route: string, body: object) => {
+  const alias = findAlias(route);
   return translateFields(alias, calls.get(resolveAlias(alias, body).to)?.options.body, body);
 };
 
 test("every alias points to an existing route", () => {
-  const meant = aliases.flatMap((one) => ("to" in one ? [one] : Object.values(one.each)));
-  const unknown = meant.map(({ to }) => to).filter((to) => !calls.has(to));
+  const targets = aliases.flatMap((one) => ("to" in one ? [one] : Object.values(one.each)));
+  const unknown = targets.map(({ to }) => to).filter((to) => !calls.has(to));
   // The node answers these itself.
   expect(unknown).toEqual(["GET /status", "GET /summary", "GET /peers/stats"]);
 });
 
 test("each job status maps to a call, and other values are refused", () => {
-  const alias = aliasOf("PUT /api/jobs/:id/status");
-  const lead = (status: unknown) => resolveAlias(alias, { status, fence: 7 }).to;
+  const alias = findAlias("PUT /api/jobs/:id/status");
+  const resolveStatus = (status: unknown) => resolveAlias(alias, { status, fence: 7 }).to;
   for (const [status, call] of [
     ...[["open", "release"] as const, ["preparing", "claim"] as const],
     ...[["submitted", "complete"] as const, ["expired", "expire"] as const],
   ]) {
-    expect(lead(status)).toBe(`POST /api/v1/jobs/:id/${call}`);
+    expect(resolveStatus(status)).toBe(`POST /api/v1/jobs/:id/${call}`);
   }
   for (const other of ["__proto__", "constructor", "flying", { toString: null }, undefined]) {
-    expect(() => lead(other)).toThrow("status.unreachable");
+    expect(() => resolveStatus(other)).toThrow("status.unreachable");
   }
-  expect(bodyOf("PUT /api/jobs/:id/status", { status: "running", fence: 7 })).toEqual({
+  expect(translateBody("PUT /api/jobs/:id/status", { status: "running", fence: 7 })).toEqual({
     state: "running",
     fence: 7,
   });
-  expect(bodyOf("PUT /api/jobs/:id/status", { status: "expired" })).toBeUndefined();
+  expect(translateBody("PUT /api/jobs/:id/status", { status: "expired" })).toBeUndefined();
 });
 
 test("aliased field names are translated, also from snake_case, and others are kept", () => {
   const route = "POST /api/tokenomics/vote";
-  const asked = { proposal_id: "1", support: "for", constructor: "mine", some_thing: 1 };
-  expect(bodyOf(route, asked)).toEqual({
+  const requestBody = { proposal_id: "1", support: "for", constructor: "mine", some_thing: 1 };
+  expect(translateBody(route, requestBody)).toEqual({
     proposal: "1",
     side: "for",
     constructor: "mine",
     some_thing: 1,
   });
-  const device = bodyOf("POST /api/idle-compute/devices", { capabilities: { memory_mb: 1 } });
+  const device = translateBody("POST /api/idle-compute/devices", {
+    capabilities: { memory_mb: 1 },
+  });
   expect(device).toEqual({ capabilities: { memoryMb: 1 }, whenIdle: true });
 });
 
 test("a field sent under two names is refused, because a signature does not cover their order", () => {
   const route = "POST /api/scheduler/jobs";
   const requirements = { memory_mb: 64, memoryMb: 65 };
-  expect(() => bodyOf(route, { requirements })).toThrow("request.invalid");
-  expect(() => bodyOf(route, { review_seconds: 1, reviewSeconds: 2 })).toThrow("request.invalid");
+  expect(() => translateBody(route, { requirements })).toThrow("request.invalid");
+  expect(() => translateBody(route, { review_seconds: 1, reviewSeconds: 2 })).toThrow(
+    "request.invalid",
+  );
 });
 
 test("a status change without a fence pauses or resumes a job, and a call without a status updates it", () => {
   for (const route of ["PUT /api/jobs/:id/status", "PATCH /api/scheduler/jobs/:id"]) {
-    expect(bodyOf(route, { status: "paused" })).toEqual({ paused: true });
+    expect(translateBody(route, { status: "paused" })).toEqual({ paused: true });
     for (const status of ["open", "pending", "running"]) {
-      expect(bodyOf(route, { status })).toEqual({ paused: false });
+      expect(translateBody(route, { status })).toEqual({ paused: false });
     }
   }
-  expect(bodyOf("PATCH /api/scheduler/jobs/:id", { priority: 3 })).toEqual({ priority: 3 });
+  expect(translateBody("PATCH /api/scheduler/jobs/:id", { priority: 3 })).toEqual({ priority: 3 });
 });
 
 test.each([
@@ -73,9 +77,9 @@ test.each([
   [{ minVram: 8_192 }, 8_192],
   [{ minVramMb: 24 }, 24],
   [{ minVram: "much" }, "much"],
-])("a GPU's memory may be in GB or in MB: %j", (given, minVramMb) => {
+])("a GPU's memory may be in GB or in MB: %j", (parameters, minVramMb) => {
   const query = calls.get("GET /api/v1/workers")?.options.query;
-  expect(translateFields(aliasOf("GET /api/nodes"), query, given)).toEqual({
+  expect(translateFields(findAlias("GET /api/nodes"), query, parameters)).toEqual({
     onlineOnly: true,
     minVramMb,
   });

@@ -35,17 +35,17 @@ function startMember() {
 }
 
 /** Waits for this many turns of the event loop. */
-async function turns(count: number): Promise<void> {
+async function waitTurns(count: number): Promise<void> {
   for (let at = 0; at < count; at += 1) await new Promise(setImmediate);
 }
 
 test("a benchmark writes and reads, and leaves only its results behind", async () => {
-  const { start, shown, keyCount, member } = startMember();
-  expect(shown()).toEqual({ running: null, last: null });
+  const { start, shown: getStatus, keyCount, member } = startMember();
+  expect(getStatus()).toEqual({ running: null, last: null });
   const { id } = (await (await start()).json()) as { readonly id: string };
-  expect(shown()).toMatchObject({ running: { id, member }, last: null });
-  await expect.poll(() => shown().last, patience).not.toBeNull();
-  const { running, last } = shown();
+  expect(getStatus()).toMatchObject({ running: { id, member }, last: null });
+  await expect.poll(() => getStatus().last, patience).not.toBeNull();
+  const { running, last } = getStatus();
   expect(running).toBeNull();
   expect(last).toMatchObject({ id, member, writes: { failed: 0 }, reads: { failed: 0 } });
   for (const { count, perSecond, p50Ms, p99Ms } of [last.writes, last.reads]) {
@@ -57,46 +57,46 @@ test("a benchmark writes and reads, and leaves only its results behind", async (
 });
 
 test("only one benchmark runs at a time, and stopping it ends its writes", async () => {
-  const { start, shown, stop, keyCount, state } = startMember();
+  const { start, shown: getStatus, stop, keyCount, state } = startMember();
   const { id } = (await (await start()).json()) as { readonly id: string };
   const second = await start();
   expect(second.status).toBe(409);
   expect(await second.json()).toMatchObject({ code: "benchmark.running" });
   await expect.poll(keyCount, patience).toBeGreaterThan(0);
   expect(stop()).toEqual({ stopped: id });
-  expect([shown().running, keyCount()]).toEqual([null, 0]);
-  await expect.poll(() => shown().last, patience).toMatchObject({ id, writes: { failed: 0 } });
-  await turns(5);
+  expect([getStatus().running, keyCount()]).toEqual([null, 0]);
+  await expect.poll(() => getStatus().last, patience).toMatchObject({ id, writes: { failed: 0 } });
+  await waitTurns(5);
   const { writes } = state;
   // A client that continued would write about every second turn.
-  await turns(50);
+  await waitTurns(50);
   expect([state.writes, keyCount()]).toEqual([writes, 0]);
   expect(stop()).toEqual({ stopped: null });
 });
 
 test("a benchmark whose member is lost leaves no keys, and another can start", async () => {
-  const { cluster, start, shown, keyCount, state } = startMember();
+  const { cluster, start, shown: getStatus, keyCount, state } = startMember();
   await start();
   await expect.poll(keyCount, patience).toBeGreaterThan(0);
   state.isLost = true;
   await cluster.advance(60_000);
-  expect([shown(), keyCount()]).toEqual([{ running: null, last: null }, 0]);
+  expect([getStatus(), keyCount()]).toEqual([{ running: null, last: null }, 0]);
   state.isLost = false;
   expect((await start()).status).toBe(200);
 });
 
 test("a benchmark uses the requested concurrency and duration", async () => {
-  const { cluster, start, shown, keyCount, stop } = startMember();
-  const answer = await start('{"type": "stress", "duration": 60, "concurrency": 3}');
-  expect(await answer.json()).toMatchObject({ lastsMs: 60_000, concurrency: 3 });
+  const { cluster, start, shown: getStatus, keyCount, stop } = startMember();
+  const response = await start('{"type": "stress", "duration": 60, "concurrency": 3}');
+  expect(await response.json()).toMatchObject({ lastsMs: 60_000, concurrency: 3 });
   await expect.poll(keyCount, patience).toBe(3);
   await cluster.advance(59_000);
-  expect([shown().running, keyCount()]).toEqual([expect.any(Object), 3]);
+  expect([getStatus().running, keyCount()]).toEqual([expect.any(Object), 3]);
   stop();
   expect(await (await start('{"type": "latency", "duration": 0.1}')).json()).toMatchObject({
     concurrency: 1,
   });
-  await expect.poll(() => shown().running, patience).toBeNull();
+  await expect.poll(() => getStatus().running, patience).toBeNull();
 });
 
 test.each([
@@ -105,8 +105,11 @@ test.each([
   ['{"speed": 1}', "unknown field"],
   ["soon", "expected JSON"],
 ])("invalid settings are refused and start nothing: %s", async (body, why) => {
-  const { start, shown } = startMember();
-  const answer = await start(body);
-  expect(await answer.json()).toMatchObject({ status: 400, detail: expect.stringContaining(why) });
-  expect(shown().running).toBeNull();
+  const { start, shown: getStatus } = startMember();
+  const response = await start(body);
+  expect(await response.json()).toMatchObject({
+    status: 400,
+    detail: expect.stringContaining(why),
+  });
+  expect(getStatus().running).toBeNull();
 });

@@ -10,9 +10,13 @@ test("the counter stops at the largest safe integer", async () => {
   const put = { key: btoa(key), value: btoa(value) };
   await client({ store }).ask("etcdserverpb.KV/Put", put);
   const app = createApp(fixture({ store }));
-  const raise = async () => (await app.request("/increment", { method: "POST" })).json();
-  expect(await raise()).toMatchObject({ value: Number.MAX_SAFE_INTEGER });
-  expect(await raise()).toMatchObject({ status: 409, code: "counter.full", outcome: "definite" });
+  const increment = async () => (await app.request("/increment", { method: "POST" })).json();
+  expect(await increment()).toMatchObject({ value: Number.MAX_SAFE_INTEGER });
+  expect(await increment()).toMatchObject({
+    status: 409,
+    code: "counter.full",
+    outcome: "definite",
+  });
   const counted = await (await app.request("/counter")).json();
   expect(counted).toMatchObject({ value: Number.MAX_SAFE_INTEGER });
 });

@@ -91,8 +91,8 @@ test("/status shows the counter only to callers who may read it, and never asks 
   await ask("etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
   await ask("etcdserverpb.Auth/AuthEnable", {});
   async function signIn(name: string): Promise<string> {
-    const answer = await ask("etcdserverpb.Auth/Authenticate", { name, password: "secret" });
-    return (answer as { token: string }).token;
+    const response = await ask("etcdserverpb.Auth/Authenticate", { name, password: "secret" });
+    return (response as { token: string }).token;
   }
   const tokens = [await signIn("root"), await signIn("anna"), "not-a-token", ""];
   expect((await app.request("/counter")).status).toBe(401);

@@ -8,13 +8,13 @@ import { ann, annsAddress, bob, bobsAddress, createMarket, creator } from "./job
 const address = `0x${"b1".repeat(20)}`;
 const rpcUrls = ["https://another.example"];
 const increment = AbiFunction.fromAbi(reputationBookAbi, "incrementJobs");
-let ending = new AbortController();
+let abortController = new AbortController();
 afterEach(() => {
-  ending.abort();
-  ending = new AbortController();
+  abortController.abort();
+  abortController = new AbortController();
 });
 
-function openScene() {
+function setUp() {
   const service = reputationTo({ address, rpcUrls });
   const market = createMarket(service);
   const { cluster, say, create } = market;
@@ -37,21 +37,21 @@ function openScene() {
     follow(member: string): void {
       const at = cluster.at(service, member, () => Promise.reject(new Error("no chain")));
       const run = service.daemons.get("follow");
-      run?.({ ...at, signal: ending.signal }).catch(() => undefined);
+      run?.({ ...at, signal: abortController.signal }).catch(() => undefined);
     },
     async written(): Promise<readonly unknown[]> {
       while (cluster.effects().length > 0) await cluster.carryOutEffects();
       return cluster.transactions.map(({ to, data, rpcUrls: urls }) => {
         expect([to, urls]).toEqual([address, rpcUrls]);
-        const [worker, job, ...its] = AbiFunction.decodeData(increment, data as Hex.Hex);
-        return [worker.toLowerCase(), Hex.toString(Hex.trimRight(job)), ...its];
+        const [worker, job, ...rest] = AbiFunction.decodeData(increment, data as Hex.Hex);
+        return [worker.toLowerCase(), Hex.toString(Hex.trimRight(job)), ...rest];
       });
     },
   };
 }
 
 test("each job that ended for a worker is written once, in the order of its history", async () => {
-  const { register, create, attempt, follow, written } = openScene();
+  const { register, create, attempt, follow, written } = setUp();
   for (const key of [ann, bob]) register(key);
   const [one, two] = [create(), create()];
   await attempt(ann, one, null);
@@ -72,7 +72,7 @@ test("each job that ended for a worker is written once, in the order of its hist
 });
 
 test("a job's id that comes again in a worker's history gets another name, so the book counts it", async () => {
-  const { register, create, attempt, follow, written, say, cluster } = openScene();
+  const { register, create, attempt, follow, written, say, cluster } = setUp();
   register(ann);
   const id = create();
   say(ann, `POST /api/v1/jobs/${id}/claim`);
@@ -87,7 +87,7 @@ test("a job's id that comes again in a worker's history gets another name, so th
 });
 
 test("a write started for another book is abandoned, and blocks nothing", async () => {
-  const { register, create, attempt, cluster, written } = openScene();
+  const { register, create, attempt, cluster, written } = setUp();
   register(ann);
   await attempt(ann, create(), 95);
   const behind = reputationTo(null).reports.get("behind");
@@ -100,7 +100,7 @@ test("a write started for another book is abandoned, and blocks nothing", async 
 });
 
 test("the address of the wallet that writes a reputation book can be requested", async () => {
-  const { cluster } = openScene();
+  const { cluster } = setUp();
   const wallet = () => cluster.call("POST /api/v1/reputation/wallet").body;
   expect(wallet()).toEqual({ wallet: null });
   await cluster.carryOutEffects();

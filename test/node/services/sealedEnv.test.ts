@@ -16,23 +16,23 @@ import { inMemory } from "../../../node/src/testing/inMemory.ts";
 const { cluster, at } = inMemory([deployments, jobs]);
 const [member = ""] = cluster.members;
 const noChain = () => expect.unreachable("no chain");
-const here = at(deployments, member, noChain);
+const context = at(deployments, member, noChain);
 const { chainId, contract } = cluster;
 const shop: Owner = { chainId, contract, service: "deployments", owner: "shop" };
 
 test("variables sealed for a deployment open only under its name, and not for a job", async () => {
-  const answer = await (await serveEnvKey(here, "deployments")).json();
-  const { publicKey, signature } = answer as { publicKey: string; signature: string };
-  const word = memberWord("deployments", envKeyStatementText(shop, publicKey));
-  expect(recoverTextSigner(word, signature)).toBe(member);
+  const responseBody = await (await serveEnvKey(context, "deployments")).json();
+  const { publicKey, signature } = responseBody as { publicKey: string; signature: string };
+  const statement = memberWord("deployments", envKeyStatementText(shop, publicKey));
+  expect(recoverTextSigner(statement, signature)).toBe(member);
 
   const sealed = await sealEnv({ TOKEN: "hidden" }, publicKey, shop);
-  const key = await deriveEnvKey(here);
+  const key = await deriveEnvKey(context);
   expect(await openEnv(sealed, key, shop)).toEqual({ TOKEN: "hidden" });
   await expect(openEnv(sealed, key, { ...shop, owner: "copy" })).rejects.toThrow();
   await expect(openEnv(sealed, key, { ...shop, service: "jobs" })).rejects.toThrow();
-  const ofJobs = await deriveEnvKey(at(jobs, member, noChain));
-  await expect(openEnv(sealed, ofJobs, shop)).rejects.toThrow();
+  const jobsKey = await deriveEnvKey(at(jobs, member, noChain));
+  await expect(openEnv(sealed, jobsKey, shop)).rejects.toThrow();
 });
 
 test("variables that release 0.2.0 sealed still open, and its public key is the same", async () => {
@@ -48,7 +48,7 @@ test("variables that release 0.2.0 sealed still open, and its public key is the 
   ].join("");
   const owner = { ...shop, chainId: 31_337, contract: `0x${"c0".repeat(20)}` };
   expect(await openEnv(sealed, privateKey, owner)).toEqual({ TOKEN: "secret" });
-  const response = await serveEnvKey({ ...here, secret: async () => privateKey }, "deployments");
+  const response = await serveEnvKey({ ...context, secret: async () => privateKey }, "deployments");
   expect(await response.json()).toMatchObject({
     publicKey: "847c0d2c375234f365e660955187a3735a0f7613d1609d3a6a4d8c53aeaa5a22",
   });

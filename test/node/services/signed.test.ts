@@ -19,43 +19,43 @@ const notes = service("notes", { nonces }).command(
   (c) => ({ by: authenticateCall(c), text: c.body.text }),
 );
 const route = "POST /notes/:id/say";
-const place = { params: { id: "7" } };
-const speech = { route: "POST /notes/7/say", body: { text: "hello" }, nonce: 5 };
+const target = { params: { id: "7" } };
+const sayCall = { route: "POST /notes/7/say", body: { text: "hello" }, nonce: 5 };
 
 test("a signed call is attributed to its signer, once per nonce", () => {
   const cluster = inMemory([notes]);
-  const say = (body: unknown) => cluster.call(route, { ...place, body });
-  const body = signCall(ann, cluster.cluster, speech);
-  expect(say(body)).toEqual({ status: 200, body: { by: signerAddress(ann), text: "hello" } });
-  expect(say(body)).toMatchObject({ status: 409, body: { code: "nonce.used", last: 5 } });
+  const send = (body: unknown) => cluster.call(route, { ...target, body });
+  const body = signCall(ann, cluster.cluster, sayCall);
+  expect(send(body)).toEqual({ status: 200, body: { by: signerAddress(ann), text: "hello" } });
+  expect(send(body)).toMatchObject({ status: 409, body: { code: "nonce.used", last: 5 } });
   // Another address has its own nonces, and values that a schema adds are not signed.
-  const short = signCall(bob, cluster.cluster, { ...speech, body: {}, nonce: 1 });
-  expect(say(short)).toMatchObject({ status: 200, body: { text: "hm" } });
+  const short = signCall(bob, cluster.cluster, { ...sayCall, body: {}, nonce: 1 });
+  expect(send(short)).toMatchObject({ status: 200, body: { text: "hm" } });
 });
 
 test("a signature is valid only for its own call, cluster and address", () => {
   const cluster = inMemory([notes]);
   const domain = cluster.cluster;
-  const signed = signCall(ann, domain, speech);
+  const signed = signCall(ann, domain, sayCall);
   for (const body of [
     { ...signed, text: "goodbye" },
     { ...signed, nonce: 6 },
     { ...signed, by: signerAddress(bob) },
     { ...signed, signature: `0x${"ff".repeat(65)}` },
-    signCall(ann, domain, { ...speech, route: "POST /notes/8/say" }),
-    signCall(ann, { ...domain, chainId: 1 }, speech),
-    signCall(ann, { ...domain, contract: `0x${"00".repeat(20)}` }, speech),
+    signCall(ann, domain, { ...sayCall, route: "POST /notes/8/say" }),
+    signCall(ann, { ...domain, chainId: 1 }, sayCall),
+    signCall(ann, { ...domain, contract: `0x${"00".repeat(20)}` }, sayCall),
   ]) {
-    const answer = cluster.call(route, { ...place, body });
-    expect(answer).toMatchObject({ status: 401, body: { code: "signature.wrong" } });
+    const response = cluster.call(route, { ...target, body });
+    expect(response).toMatchObject({ status: 401, body: { code: "signature.wrong" } });
   }
-  expect(cluster.call(route, { ...place, body: signed }).status).toBe(200);
+  expect(cluster.call(route, { ...target, body: signed }).status).toBe(200);
 });
 
 test("signCall produces the same signature as a wallet", async () => {
   const { cluster } = inMemory([notes]);
-  const signature = await privateKeyToAccount(ann).signTypedData(typedCall(cluster, speech));
-  expect(signCall(ann, cluster, speech).signature).toBe(signature);
+  const signature = await privateKeyToAccount(ann).signTypedData(typedCall(cluster, sayCall));
+  expect(signCall(ann, cluster, sayCall).signature).toBe(signature);
 });
 
 test("canonical JSON does not depend on the order of keys", () => {

@@ -3,7 +3,7 @@ import { readResult, toCallCommand, toRequest } from "../../../node/src/framewor
 import { signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import { workers } from "../../../node/src/services/workers/index.ts";
 import { loneCluster, loneStore } from "../../support/loneStore.ts";
-import { ann, annsAddress, bob, bobsAddress, createMarket, keyOf } from "./jobs/market.ts";
+import { ann, annsAddress, bob, bobsAddress, createKey, createMarket } from "./jobs/market.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -33,8 +33,8 @@ test("a worker that never had a job is deleted soon", async () => {
   const { cluster, register, get } = createMarket();
   const registration = "POST /api/v1/workers/register";
   const capabilities = { cpu: 1, memoryMb: 1, docker: false, wasm: true };
-  const said = { route: registration, body: { capabilities }, nonce: 0 };
-  const body = signCall(ann, cluster.cluster, said);
+  const unsigned = { route: registration, body: { capabilities }, nonce: 0 };
+  const body = signCall(ann, cluster.cluster, unsigned);
   expect(cluster.call(registration, { body }).status).toBe(200);
   await cluster.advance(700_000);
   expect(get(route(annsAddress))).toMatchObject({ code: "worker.unknown" });
@@ -135,24 +135,24 @@ test("an operator can verify a worker, which is recorded once in its history", (
 test("a worker is verified while it authenticates with a workload's certificate", async () => {
   const { cluster, call, get } = createMarket();
   let nonce = 0;
-  const speak = (route: string, body: object, caller?: string) => {
+  const sendSigned = (route: string, body: object, caller?: string) => {
     nonce += 1;
     return call(route, signCall(ann, cluster.cluster, { route, body, nonce }), caller);
   };
-  const shown = () => get(route(annsAddress)) as object;
-  const vouched = { verified: true, verifiedBy: workload, reputation: 600 };
-  speak(registration, { capabilities }, "anna");
-  expect(shown()).toMatchObject({ verified: false, verifiedBy: null, reputation: 500 });
-  speak(registration, { capabilities }, workload);
-  expect(shown()).toMatchObject(vouched);
-  speak(beat, {});
-  expect(shown()).toMatchObject({ ...vouched, verified: false });
-  speak(beat, {}, workload);
-  expect(shown()).toMatchObject(vouched);
+  const getWorker = () => get(route(annsAddress)) as object;
+  const verifiedByWorkload = { verified: true, verifiedBy: workload, reputation: 600 };
+  sendSigned(registration, { capabilities }, "anna");
+  expect(getWorker()).toMatchObject({ verified: false, verifiedBy: null, reputation: 500 });
+  sendSigned(registration, { capabilities }, workload);
+  expect(getWorker()).toMatchObject(verifiedByWorkload);
+  sendSigned(beat, {});
+  expect(getWorker()).toMatchObject({ ...verifiedByWorkload, verified: false });
+  sendSigned(beat, {}, workload);
+  expect(getWorker()).toMatchObject(verifiedByWorkload);
   await cluster.advance(30_000);
-  expect(shown()).toMatchObject({ ...vouched, active: false, verified: false });
-  speak(beat, {}, workload);
-  expect(shown()).toMatchObject({ ...vouched, changes: 2 });
+  expect(getWorker()).toMatchObject({ ...verifiedByWorkload, active: false, verified: false });
+  sendSigned(beat, {}, workload);
+  expect(getWorker()).toMatchObject({ ...verifiedByWorkload, changes: 2 });
 });
 
 test("a workload that the contract no longer lists verifies no worker, even with a certificate", async () => {
@@ -173,11 +173,11 @@ test("a workload that the contract no longer lists verifies no worker, even with
 test("a member is verified by its own attestation", () => {
   const { cluster, call, get } = createMarket();
   const [member = ""] = cluster.cluster.members;
-  const key = keyOf("1e");
+  const key = createKey("1e");
   expect(signerAddress(key)).toBe(member);
-  const speak = (route: string, body: object, nonce: number) =>
+  const sendSigned = (route: string, body: object, nonce: number) =>
     call(route, signCall(key, cluster.cluster, { route, body, nonce }));
-  speak(registration, { capabilities }, 1);
+  sendSigned(registration, { capabilities }, 1);
   expect(get(route(member))).toMatchObject({
     kind: "member",
     verified: true,
@@ -187,7 +187,7 @@ test("a member is verified by its own attestation", () => {
 
 test("workers can be filtered by capability, and registering again keeps their history", () => {
   const { register, call, get } = createMarket();
-  const carl = keyOf("ca");
+  const carl = createKey("ca");
   register(ann, { gpuModel: "H100", vramMb: 80_000 });
   register(bob, { gpuModel: "H100", vramMb: 40_000 });
   register(carl);

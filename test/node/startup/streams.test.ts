@@ -21,17 +21,17 @@ const view: ContractView = {
   anchor: null,
 };
 const replica = { view, membership: noMembership, refused: new Set<typeof newer>() };
-const naming = (id: typeof alice) => ({ ...noMembership, valid: new Map([[id, newer]]) });
+const withValidBoot = (id: typeof alice) => ({ ...noMembership, valid: new Map([[id, newer]]) });
 
 test("streams go to the boot named in the log, or else to the one in the contract", () => {
   expect(findBootForStreams(replica, alice)).toBe(registered);
-  expect(findBootForStreams({ ...replica, membership: naming(alice) }, alice)).toBe(newer);
+  expect(findBootForStreams({ ...replica, membership: withValidBoot(alice) }, alice)).toBe(newer);
 });
 
 test("pending, removed, revoked and refused nodes get no streams", () => {
   expect([
     findBootForStreams(replica, bob),
-    findBootForStreams({ ...replica, membership: naming(bob) }, bob),
+    findBootForStreams({ ...replica, membership: withValidBoot(bob) }, bob),
     findBootForStreams({ ...replica, view: { ...view, revoked: [alice] } }, alice),
     findBootForStreams({ ...replica, refused: new Set([registered]) }, alice),
   ]).toEqual([null, null, null, null]);

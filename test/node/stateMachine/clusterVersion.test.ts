@@ -11,29 +11,29 @@ import {
 } from "../../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { decodeOpenWrites } from "../../../node/src/store/writes.ts";
-import { payloadOf, storeOptions } from "../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../support/raising.ts";
 
 const newer = () => createStateMachine(storeOptions);
 const older = () => createStateMachine({ ...storeOptions, clusterVersionMax: 1 });
 
 function proposed(leader: StateMachine, request: Uint8Array, index: number) {
-  const place = { index, term: term(1), timeMs: 5 };
-  return { ...place, payload: payloadOf(leader.propose(request, place)) };
+  const position = { index, term: term(1), timeMs: 5 };
+  return { ...position, payload: requirePayload(leader.propose(request, position)) };
 }
 
-const kindsIn = (payload: Uint8Array) => decodeOpenWrites(payload)?.map(({ kind }) => kind);
+const getWriteKinds = (payload: Uint8Array) => decodeOpenWrites(payload)?.map(({ kind }) => kind);
 
 test("entries name their author once the cluster version is raised", () => {
   const [leader, follower] = [newer(), older()];
   const byAda = encodeIncrement(1, null, "ada");
   const before = proposed(leader, byAda, 1);
-  expect(kindsIn(before.payload)).toEqual(["put"]);
+  expect(getWriteKinds(before.payload)).toEqual(["put"]);
   follower.apply(before);
   const raised = proposed(leader, encodeRaiseVersion(2), 2);
-  // Carried out one after another, before any of them is committed.
+  // Executed one after another, before any of them is committed.
   const after = proposed(leader, byAda, 3);
-  expect(kindsIn(after.payload)).toEqual(["put", "author"]);
-  expect(kindsIn(proposed(leader, encodeIncrement(1, null), 4).payload)).toEqual(["put"]);
+  expect(getWriteKinds(after.payload)).toEqual(["put", "author"]);
+  expect(getWriteKinds(proposed(leader, encodeIncrement(1, null), 4).payload)).toEqual(["put"]);
   for (const entry of [before, raised, after]) leader.apply(entry);
   expect(readClusterVersion(leader.store())).toBe(2);
   expect(() => follower.apply(raised)).toThrow(

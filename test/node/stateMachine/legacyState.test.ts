@@ -10,9 +10,9 @@ import {
 } from "../../../node/src/stateMachine/stateMachine.ts";
 import { versionAt } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
-import { payloadOf, storeOptions } from "../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../support/raising.ts";
 
-const bytesOf = (hex: string): Uint8Array => Buffer.from(hex, "hex");
+const fromHex = (hex: string): Uint8Array => Buffer.from(hex, "hex");
 
 /** Increments by 5 with the key "a", by 2, by 5 with "a" again, and by 2³¹ - 1 with "b". */
 const log = [
@@ -24,15 +24,15 @@ const log = [
   index: at + 1,
   term: term(1),
   timeMs: 7,
-  payload: bytesOf(payload),
+  payload: fromHex(payload),
 }));
 /** The state after the third entry. */
-const snapshot = bytesOf(
+const snapshot = fromHex(
   "010100000007636f756e7465720000000100000001370000000186a00000000100000001610000000000010000" +
     "0009636f756e7465722035000000000000010000000135",
 );
 
-const counted = (machine: StateMachine) =>
+const readCounter = (machine: StateMachine) =>
   parseCount(versionAt(machine.store().data, counterKey, machine.committed().data)?.value ?? null);
 
 /** One member has the whole log, the other a snapshot and the entries after it. */
@@ -41,14 +41,14 @@ function upgraded(): readonly [StateMachine, StateMachine] {
   if (whole === undefined || restored === undefined) expect.fail();
   for (const entry of log) whole.apply(entry);
   expect(finish(restored.restore(snapshot, 3))).toBe(true);
-  expect(counted(restored)).toBe(7);
+  expect(readCounter(restored)).toBe(7);
   for (const entry of log.slice(3)) restored.apply(entry);
   return [whole, restored];
 }
 
 test("members reach the same state from a legacy log and from a legacy snapshot", () => {
   const [whole, restored] = upgraded();
-  expect(counted(whole)).toBe(7 + 2 ** 31 - 1);
+  expect(readCounter(whole)).toBe(7 + 2 ** 31 - 1);
   expect(finish(restored.hash())).toBe(finish(whole.hash()));
   expect(finish(restored.capture())).toEqual(finish(whole.capture()));
   // Checkpoints in that log hold another kind of hash.
@@ -57,18 +57,24 @@ test("members reach the same state from a legacy log and from a legacy snapshot"
 
 test("an upgraded cluster keeps its counter and its idempotency keys", () => {
   const [leader, follower] = upgraded();
-  const asked = (by: number, key: string | null, index: number) => {
-    const place = { index, term: term(2), timeMs: 8 };
-    const entry = { ...place, payload: payloadOf(leader.propose(encodeIncrement(by, key), place)) };
+  const increment = (by: number, key: string | null, index: number) => {
+    const position = { index, term: term(2), timeMs: 8 };
+    const entry = {
+      ...position,
+      payload: requirePayload(leader.propose(encodeIncrement(by, key), position)),
+    };
     follower.apply(entry);
     return leader.apply(entry);
   };
-  expect(asked(5, "a", 5)).toMatchObject({ kind: "applied", result: "5", index: 1, term: 1 });
-  expect(asked(6, "a", 6)).toMatchObject({ fault: { code: "idempotency.mismatch" } });
-  expect(asked(1, null, 7)).toMatchObject({ kind: "applied", result: String(8 + 2 ** 31 - 1) });
+  expect(increment(5, "a", 5)).toMatchObject({ kind: "applied", result: "5", index: 1, term: 1 });
+  expect(increment(6, "a", 6)).toMatchObject({ fault: { code: "idempotency.mismatch" } });
+  expect(increment(1, null, 7)).toMatchObject({ kind: "applied", result: String(8 + 2 ** 31 - 1) });
   expect(finish(follower.hash())).toBe(finish(leader.hash()));
-  const place = { index: 8, term: term(2), timeMs: 8 };
-  leader.apply({ ...place, payload: payloadOf(leader.propose(encodeRaiseVersion(2), place)) });
+  const position = { index: 8, term: term(2), timeMs: 8 };
+  leader.apply({
+    ...position,
+    payload: requirePayload(leader.propose(encodeRaiseVersion(2), position)),
+  });
   expect(leader.isComparable()).toBe(true);
 });
 
@@ -76,5 +82,5 @@ test("uncommitted legacy entries can be read, for recovery after most disks are 
   const machine = createStateMachine(storeOptions);
   const seen = machine.readWithEntries(log, ({ data }) => versionAt(data, counterKey, 9)?.value);
   expect(seen).toBe(String(7 + 2 ** 31 - 1));
-  expect(counted(machine)).toBe(0);
+  expect(readCounter(machine)).toBe(0);
 });

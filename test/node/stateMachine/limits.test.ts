@@ -45,9 +45,9 @@ test("a transaction that reads one large key over and over is refused", async ()
 
 test("a request is limited to 1.5 MiB", async () => {
   const { ask } = client();
-  const of = (bytes: number) => ({ key: base64("k"), value: base64("x".repeat(bytes)) });
-  await ask("etcdserverpb.KV/Put", of(1.5 * mebibyte - 100));
-  await expect(ask("etcdserverpb.KV/Put", of(1.5 * mebibyte))).rejects.toThrow(
+  const makePut = (bytes: number) => ({ key: base64("k"), value: base64("x".repeat(bytes)) });
+  await ask("etcdserverpb.KV/Put", makePut(1.5 * mebibyte - 100));
+  await expect(ask("etcdserverpb.KV/Put", makePut(1.5 * mebibyte))).rejects.toThrow(
     "etcdserver: request is too large",
   );
 });

@@ -6,7 +6,7 @@ import {
 } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
 import {
-  deletionOf,
+  makeDelete,
   makeValue,
   openMember,
   type TestMember,
@@ -31,7 +31,7 @@ test("values in files count towards the disk quota, and deleting them makes room
   expect(await fill(member)).toBe(20);
   const size = measureStoreSize(member.machine.store(), quota);
   expect([size.isFull, size.held > size.quotaBytes]).toEqual([true, true]);
-  await member.transact({ success: [deletionOf("k", { range_end: toBytes("l") })] });
+  await member.transact({ success: [makeDelete("k", { range_end: toBytes("l") })] });
   expect(await fill(member, "m")).toBe(20);
 });
 
@@ -54,7 +54,7 @@ test("with full disks, deleted values are compacted although puts are refused", 
   for (let at = 0; at < 9; at += 1) await member.put(`k${at}`, makeValue("v", 1_000_000));
   areFull = true;
   expect(await fill(member)).toBe(0);
-  await member.transact({ success: [deletionOf("k", { range_end: toBytes("l") })] });
+  await member.transact({ success: [makeDelete("k", { range_end: toBytes("l") })] });
   let accepted = 0;
   for (let attempt = 0; attempt < 10; attempt += 1) accepted += await fill(member);
   expect(accepted).toBe(1);

@@ -14,21 +14,21 @@ import {
 } from "../../../node/src/stateMachine/stateMachine.ts";
 import { versionAt } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
-import { payloadOf, storeOptions } from "../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../support/raising.ts";
 
 const machine = () => createStateMachine(storeOptions);
 const count = (of: StateMachine, revision = of.committed().data) =>
   parseCount(versionAt(of.store().data, counterKey, revision)?.value ?? null);
 
-/** Carried out by this leader, but not committed yet. */
+/** An entry that this leader has executed, but that is not committed yet. */
 function proposed(
   leader: StateMachine,
   request: Uint8Array,
   index: number,
   inTerm = 1,
 ): CommandEntry {
-  const place = { index, term: term(inTerm), timeMs: 5 };
-  return { ...place, payload: payloadOf(leader.propose(request, place)) };
+  const position = { index, term: term(inTerm), timeMs: 5 };
+  return { ...position, payload: requirePayload(leader.propose(request, position)) };
 }
 
 const raise = (by: number, key: string | null = null) => encodeIncrement(by, key);
@@ -42,7 +42,7 @@ test("a leader builds on uncommitted writes, but readers see them only after the
     { kind: "applied", result: "3", index: 2 },
     { kind: "applied", result: "6", index: 3 },
   ]);
-  // Only the leader that carried out a command knows its result. The state is the same.
+  // Only the leader that executed a command knows its result. The state is the same.
   expect(entries.map((entry) => follower.apply(entry))).toEqual([null, null, null]);
   expect(count(leader)).toBe(6);
   expect(finish(follower.hash())).toBe(finish(leader.hash()));
@@ -112,8 +112,8 @@ test("a remembered response is repeated only to a caller who may make the reques
   const first = asked("root", 1);
   expect(first).toMatchObject({ kind: "applied", result: "5" });
   // A denied command makes no entry either: otherwise strangers could fill the log.
-  const place = { index: 2, term: term(1), timeMs: 5 };
-  const denied = leader.propose(encodeIncrement(5, "a", null), place);
+  const position = { index: 2, term: term(1), timeMs: 5 };
+  const denied = leader.propose(encodeIncrement(5, "a", null), position);
   expect(denied).toMatchObject({ payload: null, fault: { code: "command.denied" } });
   expect(asked("root", 3)).toEqual(first);
   expect(count(leader)).toBe(5);

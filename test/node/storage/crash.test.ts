@@ -11,7 +11,7 @@ import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import { origin, type Position } from "../../../node/src/consensus/state/log.ts";
 import type { Journal, Recovered } from "../../../node/src/runtime/ports.ts";
 import { temporaryFolder } from "../../support/folders.ts";
-import { entriesAfter, openNoting, promised, remainsOf, snapshotAt } from "./sample.ts";
+import { copyAsAfterCrash, entriesAfter, openTestJournal, promised, snapshotAt } from "./sample.ts";
 
 type Plan = { readonly kind: Write["kind"]; readonly back: number; readonly count: number };
 /** `file` and `place` choose what is damaged: a file, and how far into it. */
@@ -20,8 +20,11 @@ type Damage = {
   readonly file: number;
   readonly place: number;
 };
-type Moment = { readonly log: readonly Entry[]; readonly promised: Recovered["promised"] };
-type History = { readonly moments: readonly Moment[]; readonly snapshot: Recovered["snapshot"] };
+type DurableState = { readonly log: readonly Entry[]; readonly promised: Recovered["promised"] };
+type History = {
+  readonly moments: readonly DurableState[];
+  readonly snapshot: Recovered["snapshot"];
+};
 
 const planned = fc.record<Plan>({
   kind: fc.constantFrom("entries", "entries", "entries", "promise", "snapshot", "install"),
@@ -35,35 +38,37 @@ const damage = fc.record<Damage>({
   place: fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),
 });
 
-const harms = fc.array(damage, { maxLength: 2 });
+const damageLists = fc.array(damage, { maxLength: 2 });
 
 test("a crash at any byte, or any flipped bit, leaves a state that was once durable", async () => {
   await fc.assert(
-    fc.asyncProperty(script, fc.boolean(), harms, async (calls, isClosed, harm) => {
+    fc.asyncProperty(script, fc.boolean(), damageLists, async (calls, isClosed, harm) => {
       const directory = temporaryFolder();
-      const { journal: first } = await openNoting(directory);
-      const history = await live(first, calls);
+      const { journal: first } = await openTestJournal(directory);
+      const history = await runScript(first, calls);
       if (isClosed) await first.close();
-      const remains = remainsOf(directory);
+      const crashedCopy = copyAsAfterCrash(directory);
       await first.close();
-      for (const each of harm) inflict(remains, each);
+      for (const each of harm) applyDamage(crashedCopy, each);
 
-      const { journal } = await openNoting(remains);
+      const { journal } = await openTestJournal(crashedCopy);
       const { recovered } = journal;
-      expectTrue(recovered, history, harm);
+      expectDurableState(recovered, history, harm);
       const last = recovered.entries.at(-1) ?? recovered.snapshot?.at ?? origin;
       const more = entriesAfter(last, 4, "more");
       await journal.write([{ kind: "promise", promised: promised(100) }]);
       await journal.write([{ kind: "entries", after: last.index, entries: more }]);
       await journal.close();
 
-      const again = await openNoting(remains);
+      const again = await openTestJournal(crashedCopy);
       expect(again.journal.recovered).toEqual({
         ...recovered,
         promised: promised(100),
         entries: [...recovered.entries, ...more],
       });
-      const aboutLog = again.lines.filter(({ fields }) => fields.file !== `${remains}/promises`);
+      const aboutLog = again.lines.filter(
+        ({ fields }) => fields.file !== `${crashedCopy}/promises`,
+      );
       expect(aboutLog).toEqual([]);
       await again.journal.close();
     }),
@@ -71,11 +76,11 @@ test("a crash at any byte, or any flipped bit, leaves a state that was once dura
   );
 });
 
-/** Carries out the script, and records what was durable after each call. */
-async function live(journal: Journal, calls: readonly (readonly Plan[])[]): Promise<History> {
-  const moments: Moment[] = [{ log: [], promised: null }];
+/** Executes the script, and records what was durable after each call. */
+async function runScript(journal: Journal, calls: readonly (readonly Plan[])[]): Promise<History> {
+  const moments: DurableState[] = [{ log: [], promised: null }];
   let log: readonly Entry[] = [];
-  let word: Recovered["promised"] = null;
+  let lastPromise: Recovered["promised"] = null;
   let snapshot: Recovered["snapshot"] = null;
   let label = 0;
   for (const plans of calls) {
@@ -86,8 +91,8 @@ async function live(journal: Journal, calls: readonly (readonly Plan[])[]): Prom
       const known: readonly Position[] = [origin, ...log];
       const at: Position = known[Math.max(known.length - 1 - back, base)] ?? origin;
       if (kind === "promise") {
-        word = promised(label);
-        writes.push({ kind, promised: word });
+        lastPromise = promised(label);
+        writes.push({ kind, promised: lastPromise });
       } else if (kind === "entries") {
         const entries = entriesAfter(at, count, `${label}-`);
         log = [...log.slice(0, at.index), ...entries];
@@ -101,14 +106,14 @@ async function live(journal: Journal, calls: readonly (readonly Plan[])[]): Prom
             : { kind, snapshot, keepAfter: Math.max(at.index - count, 0) },
         );
       }
-      moments.push({ log, promised: word });
+      moments.push({ log, promised: lastPromise });
     }
     await journal.write(writes);
   }
   return { moments, snapshot };
 }
 
-function inflict(directory: string, harm: Damage): void {
+function applyDamage(directory: string, harm: Damage): void {
   const names = readdirSync(directory).filter((name) => !name.startsWith("lock"));
   const name = names[harm.file % names.length];
   if (name === undefined) return;
@@ -124,7 +129,7 @@ function inflict(directory: string, harm: Damage): void {
   writeFileSync(path, bytes);
 }
 
-function expectTrue(
+function expectDurableState(
   recovered: Recovered,
   { moments, snapshot }: History,
   harm: readonly Damage[],
@@ -139,8 +144,8 @@ function expectTrue(
     });
     return;
   }
-  const words = [...new Set(moments.map((moment) => moment.promised))];
-  expect([...words.slice(-2), null]).toContainEqual(recovered.promised);
+  const promises = [...new Set(moments.map((moment) => moment.promised))];
+  expect([...promises.slice(-2), null]).toContainEqual(recovered.promised);
   if (recovered.snapshot !== null) expect(recovered.snapshot).toEqual(snapshot);
   const hashes = recovered.entries.map(({ hash }) => hash).join();
   const baseHash = recovered.snapshot?.at.hash ?? origin.hash;

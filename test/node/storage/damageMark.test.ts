@@ -6,11 +6,11 @@ import { type Disk, realDisk } from "../../../node/src/storage/disk.ts";
 import type { JournalOptions } from "../../../node/src/storage/journal.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import {
-  appending,
-  damagedIn,
   firstEntries,
   flipBit,
-  openNoting,
+  listDamagedFiles,
+  makeAppendWrite,
+  openTestJournal,
   promised,
   snapshotAt,
 } from "./sample.ts";
@@ -25,7 +25,7 @@ async function restart(
   writes: readonly Write[] = [],
   options: Partial<JournalOptions> = {},
 ) {
-  const { journal } = await openNoting(directory, options);
+  const { journal } = await openTestJournal(directory, options);
   for (const write of writes) await journal.write([write]);
   await journal.close();
   return journal.recovered.damage;
@@ -34,7 +34,7 @@ async function restart(
 const logWrites: readonly Write[] = [
   { kind: "promise", promised: promised(2) },
   { kind: "promise", promised: promised(3) },
-  ...entries.map((entry) => appending([entry])),
+  ...entries.map((entry) => makeAppendWrite([entry])),
   { kind: "snapshot", snapshot: snapshotAt(entries[3] ?? expect.fail()), keepAfter: 4 },
 ];
 
@@ -62,9 +62,9 @@ const losses: Record<string, (directory: string) => void> = {
 
 test.for(Object.entries(losses))(
   "3.10 %s marks the disk, through restarts, until the mark is cleared",
-  async ([, inflict]) => {
+  async ([, applyDamage]) => {
     const directory = await intactDirectory();
-    inflict(directory);
+    applyDamage(directory);
 
     const mark = await restart(directory);
     expect(mark).toEqual({ id: expect.stringMatching(/^[0-9a-f]{16}$/), isAccepted: false });
@@ -81,9 +81,9 @@ const harmless: Record<string, (directory: string) => void> = {
     flipBit(join(directory, "promises"), 34),
 };
 
-test.for(Object.entries(harmless))("%s does not mark the disk", async ([, inflict]) => {
+test.for(Object.entries(harmless))("%s does not mark the disk", async ([, applyDamage]) => {
   const directory = await intactDirectory();
-  inflict(directory);
+  applyDamage(directory);
   expect(await restart(directory)).toBeUndefined();
 });
 
@@ -98,7 +98,7 @@ test.for(["a flipped bit in a segment", "a flipped bit in the snapshot"])(
     await expect(restart(directory, [], { disk })).rejects.toMatchObject({
       fault: { code: "storage.unusable" },
     });
-    expect(damagedIn(directory)).toEqual([]);
+    expect(listDamagedFiles(directory)).toEqual([]);
     expect(await restart(directory)).toBeDefined();
   },
 );

@@ -8,9 +8,9 @@ const text = (words: string): Uint8Array => new TextEncoder().encode(words);
 
 test.for(["fsync", "none"] as const)(
   "opening a file keeps or empties it, as requested (%s)",
-  async (lasting) => {
+  async (durability) => {
     const path = join(temporaryFolder(), "file");
-    const disk = realDisk(lasting);
+    const disk = realDisk(durability);
     writeFileSync(path, "what was there");
     const kept = await disk.open(path, "keep");
     await kept.write(text("THAT"), 0);
@@ -57,7 +57,8 @@ test("files and directories are private to their owner", async () => {
 
 test("a directory is created with all missing parents", async () => {
   const path = join(temporaryFolder(), "some", "where", "else");
-  for (const lasting of ["fsync", "none"] as const) await realDisk(lasting).makeDirectory(path);
+  for (const durability of ["fsync", "none"] as const)
+    await realDisk(durability).makeDirectory(path);
   expect(existsSync(path)).toBe(true);
 });
 
@@ -69,20 +70,20 @@ test("one slow write leaves the next on the event loop, and several send them to
     return nowMs;
   });
   onTestFinished(() => clock.mockRestore());
-  /** The thread pool never answers before the next microtask. */
-  async function placeOfWrite(takesMs: number): Promise<string> {
+  /** The thread pool never responds before the next microtask. */
+  async function findWriteThread(takesMs: number): Promise<string> {
     stepMs = takesMs;
     const writing = file.write(text("entry"), 0).then(() => "loop");
     const place = await Promise.race([writing, Promise.resolve().then(() => "pool")]);
     await writing;
     return place;
   }
-  for (let count = 0; count < 20; count += 1) await placeOfWrite(0.25);
-  expect([await placeOfWrite(4), await placeOfWrite(0.25)]).toEqual(["loop", "loop"]);
-  for (let count = 0; count < 3; count += 1) await placeOfWrite(4);
-  expect(await placeOfWrite(0.25)).toBe("pool");
-  await placeOfWrite(2_000);
+  for (let count = 0; count < 20; count += 1) await findWriteThread(0.25);
+  expect([await findWriteThread(4), await findWriteThread(0.25)]).toEqual(["loop", "loop"]);
+  for (let count = 0; count < 3; count += 1) await findWriteThread(4);
+  expect(await findWriteThread(0.25)).toBe("pool");
+  await findWriteThread(2_000);
   nowMs += 3_600_000;
-  expect([await placeOfWrite(0.25), await placeOfWrite(0.25)]).toEqual(["pool", "loop"]);
+  expect([await findWriteThread(0.25), await findWriteThread(0.25)]).toEqual(["pool", "loop"]);
   await file.close();
 });

@@ -3,7 +3,7 @@ import type { Disk, DiskFile } from "../../../node/src/storage/disk.ts";
 
 export type Fault = {
   readonly code: "ENOSPC" | "EIO" | "EDQUOT";
-  /** How many of the written bytes arrive all the same. */
+  /** How many of the written bytes still reach the file. */
   readonly arrivingBytes: number;
   /** Which writes fail. With EIO, changes of size fail too. */
   readonly strikes: (path: string, position: number) => boolean;
@@ -17,7 +17,7 @@ export type FaultyDisk = Disk & {
   readonly writes: readonly { readonly path: string; readonly position: number }[];
 };
 
-const meanings = {
+const errorMessages = {
   ENOSPC: "no space left on device",
   EIO: "i/o error",
   EDQUOT: "disk quota exceeded",
@@ -39,8 +39,8 @@ export function faultyDisk(inner: Disk): FaultyDisk {
         throw systemError(now.code, "write");
       },
       async truncate(lengthBytes) {
-        const isStruck = fault?.strikes(file.path, lengthBytes) === true;
-        if (isStruck && fault?.code === "EIO") throw systemError("EIO", "ftruncate");
+        const isAffected = fault?.strikes(file.path, lengthBytes) === true;
+        if (isAffected && fault?.code === "EIO") throw systemError("EIO", "ftruncate");
         return file.truncate(lengthBytes);
       },
     };
@@ -60,6 +60,6 @@ export function faultyDisk(inner: Disk): FaultyDisk {
 }
 
 function systemError(code: Fault["code"], syscall: string): Error {
-  const message = `${code}: ${meanings[code]}, ${syscall}`;
+  const message = `${code}: ${errorMessages[code]}, ${syscall}`;
   return Object.assign(new Error(message), { code, syscall });
 }

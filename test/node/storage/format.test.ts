@@ -2,7 +2,7 @@ import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
-import { firstEntries, openNoting, promised, snapshotAt, written } from "./sample.ts";
+import { firstEntries, openTestJournal, promised, snapshotAt, writeJournal } from "./sample.ts";
 
 test.for([
   ["promises", 3],
@@ -15,8 +15,8 @@ test.for([
   "%s of another version, %i, is refused, and nothing is touched",
   async ([name, version]) => {
     const entries = firstEntries(3);
-    const directory = await written(entries);
-    const { journal } = await openNoting(directory);
+    const directory = await writeJournal(entries);
+    const { journal } = await openTestJournal(directory);
     await journal.write([{ kind: "promise", promised: promised(1) }]);
     const snapshot = snapshotAt(entries[1] ?? expect.fail());
     await journal.write([{ kind: "snapshot", snapshot, keepAfter: 0 }]);
@@ -29,7 +29,7 @@ test.for([
     writeFileSync(join(directory, "spare.segment"), "a leftover, too");
     const before = readdirSync(directory);
 
-    await expect(openNoting(directory)).rejects.toMatchObject({
+    await expect(openTestJournal(directory)).rejects.toMatchObject({
       message: expect.stringContaining(
         `${path} has format version ${version}, and this release supports version 4 only: `,
       ),
@@ -42,12 +42,12 @@ test.for([
 
 test("files that do not belong to the journal are left alone", async () => {
   const entries = firstEntries(3);
-  const directory = await written(entries);
+  const directory = await writeJournal(entries);
   const strange = ["notes.txt", "1.segment", "00000001.segment.damaged", "000000002.segment"];
   for (const name of strange)
     copyFileSync(join(directory, "00000001.segment"), join(directory, name));
 
-  const { journal, lines } = await openNoting(directory);
+  const { journal, lines } = await openTestJournal(directory);
   expect(journal.recovered.entries).toEqual(entries);
   expect(lines).toEqual([]);
   for (const name of strange) expect(readdirSync(directory)).toContain(name);

@@ -15,7 +15,7 @@ import { entriesAfter, firstEntries } from "./sample.ts";
 
 const marker = 0xdeadbeef;
 
-function frameOf(runs: Parameters<typeof encodeFrame>[1]): Buffer {
+function makeFrame(runs: Parameters<typeof encodeFrame>[1]): Buffer {
   const frame = Buffer.alloc(frameBytes(runs));
   encodeFrame(frame, runs);
   sealFrame(frame, marker);
@@ -23,7 +23,7 @@ function frameOf(runs: Parameters<typeof encodeFrame>[1]): Buffer {
 }
 
 test("a frame has the bytes that the format describes", () => {
-  const frame = frameOf([
+  const frame = makeFrame([
     { after: 2, entries: [] },
     { after: 0, entries: firstEntries(1) },
   ]);
@@ -55,7 +55,7 @@ test("every flipped bit in a segment's header is detected", () => {
 });
 
 test("every flipped bit in a frame is detected", () => {
-  const frame = frameOf([{ after: 0, entries: firstEntries(2) }]);
+  const frame = makeFrame([{ after: 0, entries: firstEntries(2) }]);
   expect(checkFrame(frame, 0, marker)).toEqual({ kind: "frame", end: frame.length });
   for (let bit = 0; bit < frame.length * 8; bit += 1) {
     expect(checkFrame(flipped(frame, bit), 0, marker).kind).toBe("fault");
@@ -63,14 +63,14 @@ test("every flipped bit in a frame is detected", () => {
 });
 
 test("a frame that is truncated anywhere is invalid", () => {
-  const frame = frameOf([{ after: 0, entries: firstEntries(2) }]);
+  const frame = makeFrame([{ after: 0, entries: firstEntries(2) }]);
   for (let length = 1; length < frame.length; length += 1) {
     expect(checkFrame(frame.subarray(0, length), 0, marker).kind).toBe("fault");
   }
 });
 
 test("a frame of another segment inside a payload is not taken for a frame", () => {
-  const foreign = frameOf([{ after: 0, entries: firstEntries(2) }]);
+  const foreign = makeFrame([{ after: 0, entries: firstEntries(2) }]);
   const around = Buffer.concat([Buffer.alloc(9, 1), foreign, Buffer.alloc(9, 1)]);
   expect(findNextFrame(around, 0, marker)).not.toBeNull();
   expect(findNextFrame(around, 0, marker + 1)).toBeNull();

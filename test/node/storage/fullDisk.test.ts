@@ -8,33 +8,33 @@ import { type Disk, realDisk } from "../../../node/src/storage/disk.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { type Fault, faultyDisk } from "./faultyDisk.ts";
 import {
-  appending,
   entriesAfter,
   firstEntries,
-  openNoting,
-  segmentsIn,
+  listSegments,
+  makeAppendWrite,
+  openTestJournal,
   snapshotAt,
 } from "./sample.ts";
 
-type Room = {
+type LimitedDisk = {
   readonly name: string;
   make(): { directory: string; disk?: Disk; fill(): void; free(): void };
 };
 
 /** A file system that is really full, if this process may mount one. */
-const mounted: Room = {
+const mounted: LimitedDisk = {
   name: "a file system without room",
   make() {
     const directory = temporaryFolder();
     mount(directory);
     onTestFinished(() => void execFileSync("umount", ["--lazy", directory]));
-    const ballast = join(directory, "ballast");
-    const free = () => rmSync(ballast);
-    return { directory, fill: () => fill(directory, ballast), free };
+    const fillerFile = join(directory, "ballast");
+    const free = () => rmSync(fillerFile);
+    return { directory, fill: () => fill(directory, fillerFile), free };
   },
 };
 
-const injected: Room = {
+const injected: LimitedDisk = {
   name: "a disk that answers ENOSPC",
   make() {
     const disk = faultyDisk(realDisk("fsync"));
@@ -62,24 +62,24 @@ function canMount(): boolean {
   }
 }
 
-function fill(directory: string, ballast: string): void {
+function fill(directory: string, fillerFile: string): void {
   const { bavail, bsize } = statfsSync(directory);
-  writeFileSync(ballast, Buffer.alloc(bavail * bsize));
+  writeFileSync(fillerFile, Buffer.alloc(bavail * bsize));
 }
 
-const rooms = canMount() ? [mounted, injected] : [injected];
+const limitedDisks = canMount() ? [mounted, injected] : [injected];
 
-test.for(rooms)(
+test.for(limitedDisks)(
   "with $name, writes wait and report why, and continue once there is space",
-  async (room) => {
-    const { directory, disk, fill: fillUp, free } = room.make();
+  async (limitedDisk) => {
+    const { directory, disk, fill: fillUp, free } = limitedDisk.make();
     const options = { durability: "fsync", segmentBytesMax: 100_000 } as const;
     const given = disk === undefined ? options : { ...options, disk };
-    const { journal, lines } = await openNoting(directory, given);
+    const { journal, lines } = await openTestJournal(directory, given);
     const entries: Entry[] = entriesAfter(origin, 400, "a", 1_000);
-    await journal.write([appending(entries.slice(0, 10))]);
+    await journal.write([makeAppendWrite(entries.slice(0, 10))]);
     fillUp();
-    const writing = journal.write([appending(entries.slice(10))]);
+    const writing = journal.write([makeAppendWrite(entries.slice(10))]);
     const wasEarly = vi.fn();
     void writing.then(wasEarly);
 
@@ -95,7 +95,7 @@ test.for(rooms)(
     expect(journal.health()).toEqual({ ok: true });
     expect(lines).toMatchObject([{ level: "error" }, { level: "info" }]);
     await journal.close();
-    const again = await openNoting(directory);
+    const again = await openTestJournal(directory);
     expect(again.journal.recovered.entries).toEqual(entries);
     expect(again.lines).toEqual([]);
     await again.journal.close();
@@ -105,28 +105,28 @@ test.for(rooms)(
 test.for([
   { arriving: "nothing", arrivingBytes: 0 },
   { arriving: "half a frame", arrivingBytes: 100 },
-  // Everything arrives, but the sync fails: nobody knows whether it lasts.
+  // Everything arrives, but the sync fails: the data may not be durable.
   { arriving: "all of it", arrivingBytes: 10_000 },
 ])(
   "after a failed sync with $arriving written, the whole frame goes to a new segment",
   async (given) => {
     const disk = faultyDisk(realDisk("none"));
     const directory = temporaryFolder();
-    const { journal, lines } = await openNoting(directory, { disk, segmentBytesMax: 10_000 });
+    const { journal, lines } = await openTestJournal(directory, { disk, segmentBytesMax: 10_000 });
     const entries = firstEntries(6);
-    await journal.write([appending(entries.slice(0, 2))]);
+    await journal.write([makeAppendWrite(entries.slice(0, 2))]);
     const behind = disk.writes.at(-1)?.position ?? expect.fail();
     const strikes: Fault["strikes"] = (path, position) =>
       path.endsWith("segment") && position > behind;
     disk.fail({ code: "EIO", arrivingBytes: given.arrivingBytes, strikes });
-    await journal.write([appending(entries.slice(2, 4))]);
+    await journal.write([makeAppendWrite(entries.slice(2, 4))]);
     disk.heal();
-    await journal.write([appending(entries.slice(4))]);
+    await journal.write([makeAppendWrite(entries.slice(4))]);
     await journal.close();
 
     expect(lines.map(({ level }) => level).sort()).toEqual(["error", "info", "warn"]);
-    expect(segmentsIn(directory)).toEqual(["00000001.segment", "00000002.segment"]);
-    const again = await openNoting(directory);
+    expect(listSegments(directory)).toEqual(["00000001.segment", "00000002.segment"]);
+    const again = await openTestJournal(directory);
     expect(again.journal.recovered.entries).toEqual(entries);
     expect(again.lines).toEqual([]);
   },
@@ -135,18 +135,18 @@ test.for([
 test("a segment whose very first write fails leaves no gap in the numbers", async () => {
   const disk = faultyDisk(realDisk("none"));
   const directory = temporaryFolder();
-  const { journal } = await openNoting(directory, { disk });
+  const { journal } = await openTestJournal(directory, { disk });
   const strikes: Fault["strikes"] = (path, position) => path.endsWith("segment") && position === 32;
   disk.fail({ code: "EIO", arrivingBytes: 0, strikes });
   const entries = firstEntries(2);
-  const writing = journal.write([appending(entries)]);
+  const writing = journal.write([makeAppendWrite(entries)]);
   await expect.poll(() => journal.health().ok).toBe(false);
   disk.heal();
   await writing;
   await journal.close();
 
-  expect(segmentsIn(directory)).toEqual(["00000001.segment"]);
-  const again = await openNoting(directory);
+  expect(listSegments(directory)).toEqual(["00000001.segment"]);
+  const again = await openTestJournal(directory);
   expect(again.journal.recovered.entries).toEqual(entries);
   expect(again.lines).toEqual([]);
 });
@@ -154,11 +154,14 @@ test("a segment whose very first write fails leaves no gap in the numbers", asyn
 test("the previous snapshot stays while a new one does not fit on the disk", async () => {
   const disk = faultyDisk(realDisk("none"));
   const directory = temporaryFolder();
-  const { journal } = await openNoting(directory, { disk });
+  const { journal } = await openTestJournal(directory, { disk });
   const entries = firstEntries(9);
   const [older, newer] = [3, 8].map((index) => snapshotAt(entries[index] ?? expect.fail()));
   if (older === undefined || newer === undefined) expect.fail();
-  await journal.write([appending(entries), { kind: "snapshot", snapshot: older, keepAfter: 0 }]);
+  await journal.write([
+    makeAppendWrite(entries),
+    { kind: "snapshot", snapshot: older, keepAfter: 0 },
+  ]);
   const strikes: Fault["strikes"] = (path) => path.endsWith("snapshot.new");
   disk.fail({ code: "EDQUOT", arrivingBytes: 3, strikes });
   const writing = journal.write([{ kind: "snapshot", snapshot: newer, keepAfter: 9 }]);
@@ -169,7 +172,7 @@ test("the previous snapshot stays while a new one does not fit on the disk", asy
   await journal.close();
   await refusal;
 
-  const again = await openNoting(directory);
+  const again = await openTestJournal(directory);
   expect(again.journal.recovered).toEqual({
     promised: null,
     snapshot: older,
@@ -180,10 +183,10 @@ test("the previous snapshot stays while a new one does not fit on the disk", asy
 test("a journal whose disk refuses writes can be closed, and its directory opened again", async () => {
   const { directory, disk, fill: fillUp, free } = injected.make();
   if (disk === undefined) expect.fail();
-  const { journal } = await openNoting(directory, { disk });
+  const { journal } = await openTestJournal(directory, { disk });
   fillUp();
   const [first, second] = [firstEntries(1), firstEntries(2).slice(1)].map((entries) =>
-    journal.write([appending(entries)]),
+    journal.write([makeAppendWrite(entries)]),
   );
   const refused = { fault: { code: "storage.closed" } };
   const outcomes = Promise.all([
@@ -194,5 +197,5 @@ test("a journal whose disk refuses writes can be closed, and its directory opene
   await journal.close();
   await outcomes;
   free();
-  expect((await openNoting(directory)).journal.recovered.entries).toEqual([]);
+  expect((await openTestJournal(directory)).journal.recovered.entries).toEqual([]);
 });

@@ -4,13 +4,13 @@ import type { Write } from "../../../node/src/consensus/effect.ts";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import type { Journal, Recovered } from "../../../node/src/runtime/ports.ts";
 import {
-  appending,
   entriesAfter,
   firstEntries,
-  ofEveryKind,
+  makeAppendWrite,
+  makeEntriesOfEveryKind,
+  makeTree,
   promised,
   snapshotAt,
-  treeOf,
 } from "./sample.ts";
 
 export type JournalMaker = {
@@ -40,16 +40,16 @@ function logContract(make: () => JournalMaker): void {
     const entries = firstEntries(30);
     const recovered = await afterRestart(
       make,
-      [appending(entries.slice(0, 1))],
-      [appending(entries.slice(1, 20))],
-      [appending(entries.slice(20))],
+      [makeAppendWrite(entries.slice(0, 1))],
+      [makeAppendWrite(entries.slice(1, 20))],
+      [makeAppendWrite(entries.slice(20))],
     );
     expect(recovered.entries).toEqual(entries);
   });
 
   test("entries of every kind come back", async () => {
-    const entries = ofEveryKind();
-    const recovered = await afterRestart(make, [appending(entries)]);
+    const entries = makeEntriesOfEveryKind();
+    const recovered = await afterRestart(make, [makeAppendWrite(entries)]);
     expect(recovered.entries).toEqual(entries);
   });
 
@@ -66,14 +66,18 @@ function logContract(make: () => JournalMaker): void {
   test("new entries replace all entries after the index that they follow", async () => {
     const old = firstEntries(30, "old");
     const replacing = entriesAfter(at(old, 10), 5, "new");
-    const recovered = await afterRestart(make, [appending(old)], [appending(replacing)]);
+    const recovered = await afterRestart(
+      make,
+      [makeAppendWrite(old)],
+      [makeAppendWrite(replacing)],
+    );
     expect(recovered.entries).toEqual([...old.slice(0, 10), ...replacing]);
   });
 
   test("a write without entries truncates the log at its index", async () => {
     const entries = firstEntries(30);
     const cut: Write = { kind: "entries", after: 4, entries: [] };
-    const recovered = await afterRestart(make, [appending(entries)], [cut]);
+    const recovered = await afterRestart(make, [makeAppendWrite(entries)], [cut]);
     expect(recovered.entries).toEqual(entries.slice(0, 4));
   });
 }
@@ -84,9 +88,9 @@ function snapshotContract(make: () => JournalMaker): void {
     const snapshot = snapshotAt(at(entries, 40));
     const recovered = await afterRestart(
       make,
-      [appending(entries.slice(0, 50))],
+      [makeAppendWrite(entries.slice(0, 50))],
       [{ kind: "snapshot", snapshot, keepAfter: 35 }],
-      [appending(entries.slice(50))],
+      [makeAppendWrite(entries.slice(50))],
     );
     expect(recovered).toEqual({ promised: null, snapshot, entries: entries.slice(40) });
   });
@@ -95,7 +99,7 @@ function snapshotContract(make: () => JournalMaker): void {
     const entries = firstEntries(60);
     const recovered = await afterRestart(
       make,
-      [appending(entries)],
+      [makeAppendWrite(entries)],
       [{ kind: "snapshot", snapshot: snapshotAt(at(entries, 20)), keepAfter: 0 }],
       [{ kind: "snapshot", snapshot: snapshotAt(at(entries, 60)), keepAfter: 60 }],
     );
@@ -109,9 +113,9 @@ function snapshotContract(make: () => JournalMaker): void {
     const snapshot = snapshotAt(at(others, 10));
     const recovered = await afterRestart(
       make,
-      [appending(old)],
+      [makeAppendWrite(old)],
       [{ kind: "install", snapshot }],
-      [appending(others.slice(10))],
+      [makeAppendWrite(others.slice(10))],
     );
     expect(recovered).toEqual({ promised: null, snapshot, entries: others.slice(10) });
   });
@@ -121,8 +125,8 @@ function snapshotContract(make: () => JournalMaker): void {
     async (kind) => {
       const journal = await make().open();
       const entries = firstEntries(10);
-      await journal.write([appending(entries)]);
-      const snapshot = { ...snapshotAt(at(entries, 10)), tree: treeOf(9) };
+      await journal.write([makeAppendWrite(entries)]);
+      const snapshot = { ...snapshotAt(at(entries, 10)), tree: makeTree(9) };
       await expect(journal.write([{ kind, snapshot, keepAfter: 0 }])).rejects.toThrow(
         "a snapshot at 10 with the tree of 9 entries",
       );
@@ -135,7 +139,7 @@ function snapshotContract(make: () => JournalMaker): void {
     const snapshot = snapshotAt(at(entries, 10));
     const recovered = await afterRestart(
       make,
-      [appending(entries)],
+      [makeAppendWrite(entries)],
       [{ kind: "install", snapshot }],
     );
     expect(recovered.entries).toEqual([]);
@@ -150,7 +154,7 @@ function orderContract(make: () => JournalMaker): void {
     const newer = snapshotAt(at(entries, 20));
     await Promise.all([
       journal.write([{ kind: "install", snapshot: snapshotAt(at(entries, 10)) }]),
-      journal.write([appending(entries.slice(10))]),
+      journal.write([makeAppendWrite(entries.slice(10))]),
       journal.write([{ kind: "snapshot", snapshot: newer, keepAfter: 20 }]),
     ]);
     await journal.close();
@@ -163,9 +167,9 @@ function orderContract(make: () => JournalMaker): void {
     const entries = firstEntries(20);
     const snapshot = snapshotAt(at(entries, 15));
     const recovered = await afterRestart(make, [
-      appending(entries.slice(0, 10)),
+      makeAppendWrite(entries.slice(0, 10)),
       { kind: "promise", promised: promised(4) },
-      appending(entries.slice(10)),
+      makeAppendWrite(entries.slice(10)),
       { kind: "snapshot", snapshot, keepAfter: 15 },
       { kind: "entries", after: 18, entries: [] },
       { kind: "promise", promised: promised(5) },
@@ -183,7 +187,7 @@ function orderContract(make: () => JournalMaker): void {
     const entries = firstEntries(200);
     const resolved: number[] = [];
     const calls = entries.map(async (entry) => {
-      await journal.write([appending([entry])]);
+      await journal.write([makeAppendWrite([entry])]);
       resolved.push(entry.index);
     });
     await Promise.all(calls);
@@ -197,7 +201,7 @@ function orderContract(make: () => JournalMaker): void {
   test("closing waits for earlier writes", async () => {
     const maker = make();
     const journal = await maker.open();
-    const writing = journal.write([appending(firstEntries(3))]);
+    const writing = journal.write([makeAppendWrite(firstEntries(3))]);
     await journal.close();
     await expect(writing).resolves.toBeUndefined();
     const again = await maker.open();
@@ -218,10 +222,10 @@ function restartContract(make: () => JournalMaker): void {
     const entries = firstEntries(40);
     const snapshot = snapshotAt(at(entries, 20));
     const journal = await maker.open();
-    await journal.write([appending(entries.slice(0, 30))]);
+    await journal.write([makeAppendWrite(entries.slice(0, 30))]);
     await journal.write([{ kind: "promise", promised: promised(3) }]);
     await journal.write([{ kind: "snapshot", snapshot, keepAfter: 20 }]);
-    await journal.write([appending(entries.slice(30))]);
+    await journal.write([makeAppendWrite(entries.slice(30))]);
     await maker.crash();
     const again = await maker.open();
     expect(again.recovered).toEqual({
@@ -238,7 +242,7 @@ function restartContract(make: () => JournalMaker): void {
     for (let from = 0; from < 50; from += 10) {
       const journal = await maker.open();
       expect(journal.recovered.entries).toEqual(entries.slice(0, from));
-      await journal.write([appending(entries.slice(from, from + 10))]);
+      await journal.write([makeAppendWrite(entries.slice(from, from + 10))]);
       await journal.close();
     }
     const last = await maker.open();

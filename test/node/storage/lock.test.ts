@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { temporaryFolder } from "../../support/folders.ts";
-import { openNoting } from "./sample.ts";
+import { openTestJournal } from "./sample.ts";
 
 const lockModule = new URL("../../../node/src/storage/lock.ts", import.meta.url).href;
 
 /** Another process that holds the lock of the directory. */
-async function holderOf(directory: string): Promise<ChildProcess> {
+async function startLockHolder(directory: string): Promise<ChildProcess> {
   const program = `
     const { lockDirectory } = await import(${JSON.stringify(lockModule)});
     lockDirectory(${JSON.stringify(directory)});
@@ -33,8 +33,8 @@ async function holderOf(directory: string): Promise<ChildProcess> {
 
 test("a second process is refused with the holder's name, and kill -9 frees the directory", async () => {
   const directory = temporaryFolder();
-  const holder = await holderOf(directory);
-  await expect(openNoting(directory)).rejects.toMatchObject({
+  const holder = await startLockHolder(directory);
+  await expect(openTestJournal(directory)).rejects.toMatchObject({
     message: expect.stringMatching(
       new RegExp(`^${directory} is in use by process ${holder.pid} on host .+: stop it, or choose`),
     ),
@@ -43,18 +43,18 @@ test("a second process is refused with the holder's name, and kill -9 frees the 
 
   holder.kill("SIGKILL");
   await once(holder, "exit");
-  const { journal } = await openNoting(directory);
+  const { journal } = await openTestJournal(directory);
   expect(journal.recovered.entries).toEqual([]);
 });
 
 test("one process cannot open a directory twice, and can after closing it", async () => {
   const directory = temporaryFolder();
-  const { journal } = await openNoting(directory);
-  await expect(openNoting(directory)).rejects.toMatchObject({
+  const { journal } = await openTestJournal(directory);
+  await expect(openTestJournal(directory)).rejects.toMatchObject({
     fault: { code: "storage.locked", holder: expect.stringContaining(`process ${process.pid} `) },
   });
   await journal.close();
-  const again = await openNoting(directory);
+  const again = await openTestJournal(directory);
   await again.journal.close();
   expect(existsSync(join(directory, "lock.holder"))).toBe(false);
 });
@@ -62,7 +62,7 @@ test("one process cannot open a directory twice, and can after closing it", asyn
 test("a lock file with content is refused with its path", async () => {
   const directory = temporaryFolder();
   writeFileSync(join(directory, "lock"), "x".repeat(5000));
-  await expect(openNoting(directory)).rejects.toThrow(
+  await expect(openTestJournal(directory)).rejects.toThrow(
     `cannot lock ${join(directory, "lock")}, which should be an empty file`,
   );
 });
@@ -70,7 +70,7 @@ test("a lock file with content is refused with its path", async () => {
 test("a directory that cannot be made is a fault that names it", async () => {
   const file = join(temporaryFolder(), "file");
   writeFileSync(file, "");
-  await expect(openNoting(join(file, "data"))).rejects.toMatchObject({
+  await expect(openTestJournal(join(file, "data"))).rejects.toMatchObject({
     fault: { code: "storage.unusable", path: join(file, "data") },
   });
 });

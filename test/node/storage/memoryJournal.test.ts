@@ -1,12 +1,12 @@
 /** What the fake adds for the simulation: syncs and crashes by hand. */
 import { expect, test, vi } from "vitest";
 import { memoryDisk } from "../../support/memoryJournal.ts";
-import { appending, firstEntries, promised } from "./sample.ts";
+import { firstEntries, makeAppendWrite, promised } from "./sample.ts";
 
 test("unsynced writes are lost in a crash, and their calls never settle", async () => {
   const disk = memoryDisk("when-told");
   const journal = disk.open();
-  const [first, second, third] = firstEntries(3).map((entry) => [appending([entry])]);
+  const [first, second, third] = firstEntries(3).map((entry) => [makeAppendWrite([entry])]);
   if (first === undefined || second === undefined || third === undefined) expect.fail();
   const settled = vi.fn();
   const durable = journal.write(first);
@@ -28,9 +28,9 @@ test("a crash may keep the first of the unacknowledged writes", () => {
   void disk
     .open()
     .write([
-      appending(entries.slice(0, 1)),
+      makeAppendWrite(entries.slice(0, 1)),
       { kind: "promise", promised: promised(1) },
-      appending(entries.slice(1)),
+      makeAppendWrite(entries.slice(1)),
     ]);
   disk.crash(2);
   expect(disk.open().recovered).toEqual({
@@ -44,9 +44,9 @@ test("a copy keeps what was durable when it was made", async () => {
   const disk = memoryDisk();
   const entries = firstEntries(2);
   const journal = disk.open();
-  await journal.write([appending(entries.slice(0, 1))]);
+  await journal.write([makeAppendWrite(entries.slice(0, 1))]);
   const old = disk.copy();
-  await journal.write([appending(entries.slice(1))]);
+  await journal.write([makeAppendWrite(entries.slice(1))]);
   expect(old.open().recovered.entries).toEqual(entries.slice(0, 1));
   expect(disk.open().recovered.entries).toEqual(entries);
 });
@@ -55,6 +55,6 @@ test("a crashed journal writes nothing more", () => {
   const disk = memoryDisk();
   const dead = disk.open();
   disk.open();
-  void dead.write([appending(firstEntries(1))]);
+  void dead.write([makeAppendWrite(firstEntries(1))]);
   expect(disk.open().recovered.entries).toEqual([]);
 });

@@ -6,60 +6,60 @@ import { readSegmentHeader } from "../../../node/src/storage/format.ts";
 import { encodeFrame, frameBytes, type Run, sealFrame } from "../../../node/src/storage/frame.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import {
-  appending,
-  damagedIn,
   entriesAfter,
   firstEntries,
   flipBit,
-  openNoting,
-  segmentsIn,
+  listDamagedFiles,
+  listSegments,
+  makeAppendWrite,
+  openTestJournal,
   snapshotAt,
-  written,
+  writeJournal,
 } from "./sample.ts";
 
 test("a torn tail is truncated and logged, and the log continues from there", async () => {
   const entries = firstEntries(11);
-  const directory = await written(entries);
-  const last = join(directory, segmentsIn(directory).at(-1) ?? "none");
+  const directory = await writeJournal(entries);
+  const last = join(directory, listSegments(directory).at(-1) ?? "none");
   const lengthBytes = statSync(last).size;
   truncateSync(last, lengthBytes - 5);
 
-  const torn = await openNoting(directory);
+  const torn = await openTestJournal(directory);
   expect(torn.journal.recovered.entries).toEqual(entries.slice(0, 10));
   expect(torn.counted).toEqual([]);
   expect(torn.lines).toMatchObject([
     { level: "warn", fields: { file: last, reason: expect.stringContaining("shorter") } },
   ]);
-  await torn.journal.write([appending(entries.slice(10))]);
+  await torn.journal.write([makeAppendWrite(entries.slice(10))]);
   await torn.journal.close();
 
-  const whole = await openNoting(directory);
+  const whole = await openTestJournal(directory);
   expect(whole.journal.recovered.entries).toEqual(entries);
   expect(whole.lines).toEqual([]);
 });
 
 test("a segment that holds only a torn write is removed", async () => {
   const entries = firstEntries(4);
-  const directory = await written(entries);
+  const directory = await writeJournal(entries);
   truncateSync(join(directory, "00000002.segment"), 32 + 20);
 
-  const torn = await openNoting(directory);
+  const torn = await openTestJournal(directory);
   expect(torn.journal.recovered.entries).toEqual(entries.slice(0, 3));
   expect(torn.lines).toMatchObject([{ level: "warn" }]);
   await torn.journal.close();
-  expect((await openNoting(directory)).lines).toEqual([]);
+  expect((await openTestJournal(directory)).lines).toEqual([]);
 });
 
 test("a torn tail before preallocated space is also truncated", async () => {
   const entries = firstEntries(3);
-  const directory = await written(entries);
-  const [only = "none"] = segmentsIn(directory);
+  const directory = await writeJournal(entries);
+  const [only = "none"] = listSegments(directory);
   const path = join(directory, only);
   const bytes = readFileSync(path);
   bytes.fill(0, bytes.length - 40);
   writeFileSync(path, Buffer.concat([bytes, Buffer.alloc(500)]));
 
-  const { journal, lines, counted } = await openNoting(directory);
+  const { journal, lines, counted } = await openTestJournal(directory);
   expect(journal.recovered.entries).toEqual(entries.slice(0, 2));
   expect(lines).toMatchObject([{ level: "warn" }]);
   expect(counted).toEqual([]);
@@ -67,15 +67,15 @@ test("a torn tail before preallocated space is also truncated", async () => {
 
 test("a flipped bit in the middle loses the log from there, and the rest is kept aside", async () => {
   const entries = firstEntries(20);
-  const directory = await written(entries);
-  const names = segmentsIn(directory);
+  const directory = await writeJournal(entries);
+  const names = listSegments(directory);
   expect(names.length).toBeGreaterThan(4);
   const second = join(directory, names[1] ?? "none");
   const before = readFileSync(second);
   const inSecondFrame = 32 + 12 + 10 + 36 + 39 + 30;
   flipBit(second, inSecondFrame);
 
-  const { journal, lines, counted } = await openNoting(directory);
+  const { journal, lines, counted } = await openTestJournal(directory);
   const kept = journal.recovered.entries;
   expect(kept).toEqual(entries.slice(0, kept.length));
   expect(kept).toHaveLength(4);
@@ -87,34 +87,34 @@ test("a flipped bit in the middle loses the log from there, and the rest is kept
       fields: { file: second, offset: 32 + 97, expectedCrc: crc, actualCrc: crc },
     },
   ]);
-  expect(damagedIn(directory)).toEqual(names.slice(1).map((name) => `${name}.damaged`));
+  expect(listDamagedFiles(directory)).toEqual(names.slice(1).map((name) => `${name}.damaged`));
   expect(statSync(`${second}.damaged`).size).toBe(before.length);
   await journal.close();
 
-  const again = await openNoting(directory);
+  const again = await openTestJournal(directory);
   expect(again.journal.recovered.entries).toEqual(kept);
   expect(again.lines).toEqual([]);
 });
 
 test("a damaged frame followed by intact ones in the last segment is not a torn tail", async () => {
   const entries = firstEntries(3);
-  const directory = await written(entries);
-  const path = join(directory, segmentsIn(directory)[0] ?? "none");
+  const directory = await writeJournal(entries);
+  const path = join(directory, listSegments(directory)[0] ?? "none");
   flipBit(path, 32 + 97 + 50);
 
-  const { journal, counted } = await openNoting(directory);
+  const { journal, counted } = await openTestJournal(directory);
   expect(journal.recovered.entries).toEqual(entries.slice(0, 1));
   expect(counted).toEqual(["journal_damaged_total"]);
-  expect(damagedIn(directory)).toHaveLength(1);
+  expect(listDamagedFiles(directory)).toHaveLength(1);
 });
 
 test("a missing segment loses all later entries", async () => {
   const entries = firstEntries(20);
-  const directory = await written(entries);
-  const names = segmentsIn(directory);
+  const directory = await writeJournal(entries);
+  const names = listSegments(directory);
   rmSync(join(directory, names[2] ?? "none"));
 
-  const { journal, lines, counted } = await openNoting(directory);
+  const { journal, lines, counted } = await openTestJournal(directory);
   const kept = journal.recovered.entries;
   expect(kept).toEqual(entries.slice(0, 6));
   expect(lines).toMatchObject([{ fields: { reason: "segment 3 is missing before it" } }]);
@@ -123,12 +123,12 @@ test("a missing segment loses all later entries", async () => {
 
 test("a frame missing at the end of an earlier segment is found", async () => {
   const entries = firstEntries(20);
-  const directory = await written(entries);
-  const first = join(directory, segmentsIn(directory)[0] ?? "none");
+  const directory = await writeJournal(entries);
+  const first = join(directory, listSegments(directory)[0] ?? "none");
   const lengthBytes = statSync(first).size;
   truncateSync(first, 32 + 97);
 
-  const { journal, lines, counted } = await openNoting(directory);
+  const { journal, lines, counted } = await openTestJournal(directory);
   expect(journal.recovered.entries).toEqual(entries.slice(0, 1));
   const reason = `frames should reach to ${lengthBytes}`;
   expect(lines).toMatchObject([{ fields: { file: first, offset: 32 + 97, reason } }]);
@@ -153,7 +153,7 @@ const forgeries: { run: Run<Entry>; reason: string }[] = [
   { run: { after: 4, entries: firstEntries(5).slice(4) }, reason: "entries after 2 are missing" },
 ];
 test.for(forgeries)("a frame is damaged in spite of its CRC when $reason", async (forged) => {
-  const directory = await written([first, second]);
+  const directory = await writeJournal([first, second]);
   const path = join(directory, "00000001.segment");
   const bytes = readFileSync(path);
   const frame = Buffer.alloc(frameBytes([forged.run]));
@@ -161,7 +161,7 @@ test.for(forgeries)("a frame is damaged in spite of its CRC when $reason", async
   sealFrame(frame, readSegmentHeader(bytes, path)?.marker ?? expect.fail());
   writeFileSync(path, Buffer.concat([bytes, frame]));
 
-  const { journal, lines, counted } = await openNoting(directory);
+  const { journal, lines, counted } = await openTestJournal(directory);
   expect(journal.recovered.entries).toEqual([first, second]);
   const reason: unknown = expect.stringContaining(forged.reason);
   expect(lines).toMatchObject([{ level: "error", fields: { offset: bytes.length, reason } }]);
@@ -174,24 +174,24 @@ test("truncating the log at damage does not revive an older branch after the sna
   const replacing = entriesAfter(fork, 4, "new");
   const at = replacing[2] ?? expect.fail();
   const directory = temporaryFolder();
-  const { journal } = await openNoting(directory, { segmentBytesMax: 100_000 });
-  for (const entry of old) await journal.write([appending([entry])]);
-  await journal.write([appending(replacing)]);
+  const { journal } = await openTestJournal(directory, { segmentBytesMax: 100_000 });
+  for (const entry of old) await journal.write([makeAppendWrite([entry])]);
+  await journal.write([makeAppendWrite(replacing)]);
   await journal.write([{ kind: "snapshot", snapshot: snapshotAt(at), keepAfter: 0 }]);
   await journal.close();
-  const path = join(directory, segmentsIn(directory)[0] ?? "none");
+  const path = join(directory, listSegments(directory)[0] ?? "none");
   flipBit(path, statSync(path).size - 20);
 
-  const again = await openNoting(directory);
+  const again = await openTestJournal(directory);
   expect(again.journal.recovered).toMatchObject({ snapshot: { at: { index: 8 } }, entries: [] });
 });
 
 test("a file that cannot be read at all is named, and nothing is changed", async () => {
-  const directory = await written(firstEntries(4));
+  const directory = await writeJournal(firstEntries(4));
   const path = join(directory, "00000002.segment");
   const kept = readFileSync(path);
   const expectNamed = async () => {
-    await expect(openNoting(directory)).rejects.toMatchObject({
+    await expect(openTestJournal(directory)).rejects.toMatchObject({
       fault: { code: "storage.unusable", path },
       message: expect.stringContaining(path),
     });
@@ -205,7 +205,7 @@ test("a file that cannot be read at all is named, and nothing is changed", async
 
   rmSync(path, { recursive: true });
   writeFileSync(path, kept);
-  expect((await openNoting(directory)).journal.recovered.entries).toEqual(firstEntries(4));
+  expect((await openTestJournal(directory)).journal.recovered.entries).toEqual(firstEntries(4));
 });
 
 test.each([
@@ -215,17 +215,17 @@ test.each([
   "damage to entry 5 with a snapshot at $covered keeps the log up to $kept",
   async ({ covered, kept, isMarked }) => {
     const entries = firstEntries(9);
-    const directory = await written(entries);
-    const { journal } = await openNoting(directory);
+    const directory = await writeJournal(entries);
+    const { journal } = await openTestJournal(directory);
     const snapshot = snapshotAt(entries[covered - 1] ?? expect.unreachable());
     await journal.write([{ kind: "snapshot", snapshot, keepAfter: 0 }]);
     await journal.close();
     const second = join(directory, "00000002.segment");
     flipBit(second, readFileSync(second).indexOf(entries[4]?.bytes ?? expect.unreachable()));
 
-    // Recovery must not change its mind at the next start.
+    // Recovery must give the same result at the next start.
     for (let start = 0; start < 2; start += 1) {
-      const { journal: opened } = await openNoting(directory);
+      const { journal: opened } = await openTestJournal(directory);
       expect(opened.recovered.entries).toEqual(entries.slice(covered, kept));
       expect(opened.recovered.damage !== undefined).toBe(isMarked);
       await opened.close();
@@ -235,8 +235,8 @@ test.each([
 
 test("a stray copy of an old frame after damage does not hide the loss of later entries", async () => {
   const entries = firstEntries(3);
-  const directory = await written(entries);
-  const { journal } = await openNoting(directory);
+  const directory = await writeJournal(entries);
+  const { journal } = await openTestJournal(directory);
   const snapshot = snapshotAt(entries[0] ?? expect.unreachable());
   await journal.write([{ kind: "snapshot", snapshot, keepAfter: 0 }]);
   await journal.close();
@@ -248,7 +248,7 @@ test("a stray copy of an old frame after damage does not hide the loss of later 
   );
   writeFileSync(path, Buffer.concat([bytes.subarray(0, -10), firstFrame]));
 
-  const { recovered } = (await openNoting(directory)).journal;
+  const { recovered } = (await openTestJournal(directory)).journal;
   expect(recovered.entries).toEqual(entries.slice(1, 2));
   expect(recovered.damage).toBeDefined();
 });

@@ -37,7 +37,7 @@ export function entriesAfter(after: Position, count: number, label = "a", bytes 
   return entries;
 }
 
-export function ofEveryKind(): Entry[] {
+export function makeEntriesOfEveryKind(): Entry[] {
   const checkpoint = {
     beginning: hash(hex("9")),
     index: 4,
@@ -63,11 +63,11 @@ export function ofEveryKind(): Entry[] {
 export const firstEntries = (count: number, label?: string): Entry[] =>
   entriesAfter(origin, count, label);
 
-export function appending(entries: readonly Entry[]): Write {
+export function makeAppendWrite(entries: readonly Entry[]): Write {
   return { kind: "entries", after: (entries[0]?.index ?? 1) - 1, entries };
 }
 
-export function positionOf({ index, term: of, hash: at }: Position): Position {
+export function toPosition({ index, term: of, hash: at }: Position): Position {
   return { index, term: of, hash: at };
 }
 
@@ -92,11 +92,11 @@ export const membership: Membership = {
 
 export function snapshotAt(at: Position, stateBytes = 10): Snapshot {
   const state = new Uint8Array(stateBytes).fill(at.index);
-  return { at: positionOf(at), membership, tree: treeOf(at.index), state };
+  return { at: toPosition(at), membership, tree: makeTree(at.index), state };
 }
 
 /** The tree of a log whose hashes do not matter. */
-export function treeOf(size: number): Frontier {
+export function makeTree(size: number): Frontier {
   const leaves = Array.from({ length: size }, (_, at) => hash(String(at).padStart(64, "0")));
   return extend(emptyFrontier, leaves, sha256Tree);
 }
@@ -108,7 +108,7 @@ export type Line = {
 };
 
 /** A log that records its lines. */
-export function notingLog(): { log: Log; lines: Line[] } {
+export function createRecordingLog(): { log: Log; lines: Line[] } {
   const lines: Line[] = [];
   const at = (level: string) => (fields: object, sentence: string) => {
     lines.push({ level, fields: { ...fields }, sentence });
@@ -123,8 +123,8 @@ export function notingLog(): { log: Log; lines: Line[] } {
   return { log, lines };
 }
 
-/** A copy of what the process would leave if it ended just now. It may be deleting files meanwhile. */
-export function remainsOf(directory: string): string {
+/** Copies the files that a crash at this moment would leave. The process may be deleting files meanwhile. */
+export function copyAsAfterCrash(directory: string): string {
   const copy = temporaryFolder();
   for (const name of readdirSync(directory)) {
     // Closing a second descriptor of the lock file would release this process's lock.
@@ -148,11 +148,11 @@ export type Opened = {
  * Opens a journal, which is closed after the test if the test does not do so. Segments are small, so that there are
  * several.
  */
-export async function openNoting(
+export async function openTestJournal(
   directory: string,
   options: Partial<JournalOptions> = {},
 ): Promise<Opened> {
-  const { log, lines } = notingLog();
+  const { log, lines } = createRecordingLog();
   const counted: string[] = [];
   const durability: Durability = "none";
   const journal = await openJournal({
@@ -170,17 +170,17 @@ export async function openNoting(
 }
 
 /** A closed journal with `entries`, one frame each, in segments of about three. */
-export async function written(entries: readonly Entry[]): Promise<string> {
+export async function writeJournal(entries: readonly Entry[]): Promise<string> {
   const directory = temporaryFolder();
-  const { journal } = await openNoting(directory);
-  for (const entry of entries) await journal.write([appending([entry])]);
+  const { journal } = await openTestJournal(directory);
+  for (const entry of entries) await journal.write([makeAppendWrite([entry])]);
   await journal.close();
   return directory;
 }
 
-export const segmentsIn = (directory: string): string[] =>
+export const listSegments = (directory: string): string[] =>
   readdirSync(directory).filter((name) => /^\d+\.segment$/.test(name));
-export const damagedIn = (directory: string): string[] =>
+export const listDamagedFiles = (directory: string): string[] =>
   readdirSync(directory).filter((name) => name.includes(".damaged"));
 
 export function flipBit(path: string, offset: number): void {

@@ -4,22 +4,22 @@ import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { temporaryFolder } from "../../support/folders.ts";
 import {
-  appending,
-  damagedIn,
   firstEntries,
   flipBit,
-  openNoting,
+  listDamagedFiles,
+  listSegments,
+  makeAppendWrite,
+  makeTree,
+  openTestJournal,
   promised,
-  segmentsIn,
   snapshotAt,
-  treeOf,
-  written,
+  writeJournal,
 } from "./sample.ts";
 
 test("a damaged snapshot means a lost log, and the promise stays", async () => {
   const entries = firstEntries(20);
-  const directory = await written(entries);
-  const { journal } = await openNoting(directory);
+  const directory = await writeJournal(entries);
+  const { journal } = await openTestJournal(directory);
   const snapshot = snapshotAt(entries[9] ?? expect.fail());
   await journal.write([
     { kind: "promise", promised: promised(7) },
@@ -28,7 +28,7 @@ test("a damaged snapshot means a lost log, and the promise stays", async () => {
   await journal.close();
   flipBit(join(directory, "snapshot"), 100);
 
-  const lost = await openNoting(directory);
+  const lost = await openTestJournal(directory);
   expect(lost.journal.recovered).toEqual({
     promised: promised(7),
     snapshot: null,
@@ -39,23 +39,23 @@ test("a damaged snapshot means a lost log, and the promise stays", async () => {
     { level: "error", sentence: expect.stringContaining("the snapshot is damaged") },
   ]);
   expect(lost.counted).toEqual(["journal_damaged_total"]);
-  expect(damagedIn(directory)).toContain("snapshot.damaged");
-  await lost.journal.write([appending(entries)]);
+  expect(listDamagedFiles(directory)).toContain("snapshot.damaged");
+  await lost.journal.write([makeAppendWrite(entries)]);
   await lost.journal.close();
-  expect((await openNoting(directory)).journal.recovered.entries).toEqual(entries);
+  expect((await openTestJournal(directory)).journal.recovered.entries).toEqual(entries);
 });
 
 test("segments that a snapshot has replaced are deleted whole", async () => {
   const entries = firstEntries(30);
-  const directory = await written(entries);
-  const names = segmentsIn(directory);
-  const { journal } = await openNoting(directory);
+  const directory = await writeJournal(entries);
+  const names = listSegments(directory);
+  const { journal } = await openTestJournal(directory);
   const snapshot = snapshotAt(entries[24] ?? expect.fail());
   await journal.write([{ kind: "snapshot", snapshot, keepAfter: 12 }]);
   await journal.close();
 
-  expect(segmentsIn(directory)).toEqual(names.slice(4));
-  const again = await openNoting(directory);
+  expect(listSegments(directory)).toEqual(names.slice(4));
+  const again = await openTestJournal(directory);
   expect(again.journal.recovered).toEqual({
     promised: null,
     snapshot,
@@ -65,22 +65,22 @@ test("segments that a snapshot has replaced are deleted whole", async () => {
 
 test("a snapshot keeps the beginnings that its log has superseded", async () => {
   const directory = temporaryFolder();
-  const { journal } = await openNoting(directory);
+  const { journal } = await openTestJournal(directory);
   const plain = snapshotAt(firstEntries(3)[2] ?? expect.fail());
   const snapshot = { ...plain, membership: { ...plain.membership, superseded: [plain.at.hash] } };
   await journal.write([{ kind: "install", snapshot }]);
   await journal.close();
-  expect((await openNoting(directory)).journal.recovered.snapshot).toEqual(snapshot);
+  expect((await openTestJournal(directory)).journal.recovered.snapshot).toEqual(snapshot);
 });
 
 test("a state written in many pieces is read back unchanged", async () => {
   const directory = temporaryFolder();
-  const { journal } = await openNoting(directory);
+  const { journal } = await openTestJournal(directory);
   const at = firstEntries(3)[2] ?? expect.fail();
   const state = new Uint8Array(3_500_001).map((_, index) => index * 7);
   await journal.write([{ kind: "install", snapshot: { ...snapshotAt(at), state } }]);
   await journal.close();
-  const again = await openNoting(directory);
+  const again = await openTestJournal(directory);
   expect(Buffer.from(again.journal.recovered.snapshot?.state ?? []).equals(state)).toBe(true);
 });
 
@@ -102,22 +102,22 @@ const at = firstEntries(10)[9] ?? expect.fail();
 const root = "0".repeat(64);
 test.for([
   { its: "missing", tree: undefined },
-  { its: "that of fewer entries", tree: treeOf(9) },
+  { its: "that of fewer entries", tree: makeTree(9) },
   { its: "a subtree short", tree: { size: 10, roots: [root] } },
   { its: "a subtree too long", tree: { size: 10, roots: [root, root, root] } },
   { its: "not one of hashes", tree: { size: 10, roots: [root, "0".repeat(32)] } },
 ])("a snapshot whose tree is $its is damaged", async ({ tree }) => {
   const directory = temporaryFolder();
-  const { journal } = await openNoting(directory);
+  const { journal } = await openTestJournal(directory);
   await journal.write([{ kind: "install", snapshot: snapshotAt(at) }]);
   await journal.close();
   const path = join(directory, "snapshot");
   const asWritten = readFileSync(path);
-  withTree(path, treeOf(10));
+  withTree(path, makeTree(10));
   expect(readFileSync(path)).toEqual(asWritten);
   withTree(path, tree);
 
-  const again = await openNoting(directory);
+  const again = await openTestJournal(directory);
   expect(again.journal.recovered.snapshot).toBeNull();
   expect(again.counted).toEqual(["journal_damaged_total"]);
 });

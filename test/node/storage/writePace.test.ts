@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createWritePace } from "../../../node/src/storage/writePace.ts";
 
-/** A disk on a fake clock. `write` returns for how long the event loop stood still. */
+/** A disk on a fake clock. `write` returns for how long the event loop was blocked. */
 function pacedDisk() {
   let nowMs = 0;
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);

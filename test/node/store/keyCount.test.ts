@@ -14,7 +14,7 @@ import {
 } from "../../../node/src/store/keyspace.ts";
 
 const keysMax = 8_000;
-const keyOf = (at: number) => toBytes(String(at).padStart(5, "0"));
+const makeKey = (at: number) => toBytes(String(at).padStart(5, "0"));
 const everything: Interval = { from: noBytes, to: null };
 
 const place = fc.nat(keysMax);
@@ -31,7 +31,7 @@ const operation = fc.oneof(
 
 function putKeys(space: Keyspace, places: readonly number[], revision: number): void {
   for (const at of places) {
-    put(space, { key: keyOf(at), value: noBytes, lease: noBytes, salt: noBytes }, revision);
+    put(space, { key: makeKey(at), value: noBytes, lease: noBytes, salt: noBytes }, revision);
   }
 }
 
@@ -65,12 +65,12 @@ test("the count at each kept revision equals a walk's, after writes, undos and c
         } else {
           const revision = Math.max(compacted + 1, space.revision + (each.isSameRevision ? 0 : 1));
           const places = Array.from({ length: each.length }, (_, at) => each.place + at);
-          const interval = { from: keyOf(each.place), to: keyOf(each.place + each.length) };
+          const interval = { from: makeKey(each.place), to: makeKey(each.place + each.length) };
           if (each.kind === "put") putKeys(space, places, revision);
           else deleteKeys(space, interval, revision);
         }
         for (let revision = compacted; revision <= space.revision; revision += 1) {
-          for (const interval of [everything, { from: keyOf(from), to: keyOf(to) }]) {
+          for (const interval of [everything, { from: makeKey(from), to: makeKey(to) }]) {
             expect(countByRuns(space, interval, revision)).toBe(
               countByWalk(space, interval, revision),
             );

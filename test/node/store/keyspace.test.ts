@@ -30,9 +30,9 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
 );
 
 /** The keys and their values at one revision. */
-type Plain = readonly (readonly [key: string, value: string])[];
+type Model = readonly (readonly [key: string, value: string])[];
 
-const held = (space: Keyspace, revision: number): Plain => {
+const readAll = (space: Keyspace, revision: number): Model => {
   const found: [string, string][] = [];
   visitKeys(space, { from: noBytes, to: null }, revision, (version) => {
     found.push([version.key, version.value ?? ""]);
@@ -45,7 +45,7 @@ test("every uncompacted revision reads as it was, after later writes and undos",
   fc.assert(
     fc.property(fc.array(operation, { maxLength: 40 }), (operations) => {
       const space = emptyKeyspace();
-      const plain: Plain[] = [[], []];
+      const plain: Model[] = [[], []];
       let compacted = firstRevision;
       for (const each of operations) {
         const next = space.revision + 1;
@@ -70,22 +70,23 @@ test("every uncompacted revision reads as it was, after later writes and undos",
         if (space.revision === next) {
           plain[next] = [...before].sort(([a], [b]) => (a < b ? -1 : 1));
         }
-        const liveBytes = held(space, space.revision).map(
+        const liveBytes = readAll(space, space.revision).map(
           ([name, value]) => 300 + name.length + value.length,
         );
         expect(space.bytes - space.historyBytes).toBe(
           liveBytes.reduce((sum, bytes) => sum + bytes, 0),
         );
         for (let revision = compacted; revision <= space.revision; revision += 1) {
-          expect(held(space, revision)).toEqual(plain[revision]);
+          expect(readAll(space, revision)).toEqual(plain[revision]);
         }
       }
       while (!compactTo(space, space.revision, 3));
       // Nothing is left of deleted keys.
       expect(space.newest.size).toBe(plain[space.revision]?.length);
-      const anew = emptyKeyspace();
-      for (const run of space.newest.runs) for (const version of run) setBaseVersion(anew, version);
-      expect([space.bytes, space.historyBytes]).toEqual([anew.bytes, 0]);
+      const rebuilt = emptyKeyspace();
+      for (const run of space.newest.runs)
+        for (const version of run) setBaseVersion(rebuilt, version);
+      expect([space.bytes, space.historyBytes]).toEqual([rebuilt.bytes, 0]);
     }),
   );
 });
@@ -109,7 +110,7 @@ test("ten thousand keys are sorted, whatever their insertion order", () => {
     const written = { key: toBytes(name), value: noBytes, lease: noBytes, salt: noBytes };
     put(space, written, at + 2);
   }
-  expect(held(space, space.revision).map(([name]) => name)).toEqual([...new Set(names)].sort());
+  expect(readAll(space, space.revision).map(([name]) => name)).toEqual([...new Set(names)].sort());
 });
 
 test("a prefix interval ends at the first key without that prefix", () => {

@@ -19,7 +19,7 @@ function put(store: Store, key: string, value: string) {
   return applyWrite(store, write, currentMoment(store));
 }
 
-function stepsIn(steps: Steps<unknown>): number {
+function countSteps(steps: Steps<unknown>): number {
   let count = 1;
   while (steps.next().done !== true) count += 1;
   return count;
@@ -28,8 +28,8 @@ function stepsIn(steps: Steps<unknown>): number {
 test("each step encodes or decodes only a few large records", () => {
   const store = emptyStore();
   for (let at = 0; at < 5; at += 1) put(store, `k${at}`, "x".repeat(1_048_576));
-  expect(stepsIn(encodeStore(store, currentMoment(store)))).toBe(9);
-  expect(stepsIn(decodeStore(finish(encodeStore(store, currentMoment(store)))))).toBe(5);
+  expect(countSteps(encodeStore(store, currentMoment(store)))).toBe(9);
+  expect(countSteps(decodeStore(finish(encodeStore(store, currentMoment(store)))))).toBe(5);
 });
 
 test("keys that had no value at the revision are skipped a few at a time", () => {

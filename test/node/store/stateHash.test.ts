@@ -14,7 +14,7 @@ import type { SpaceName } from "../../../node/src/store/writes.ts";
 
 const lease = toBytes("\0\0\0\0\0\0\0\x07");
 
-function filled(count: number) {
+function createFilledState(count: number) {
   const store = emptyStore();
   const hasher = createStateHasher(sha256Bytes);
   const write = (space: SpaceName, key: string, value: string) => {
@@ -31,22 +31,22 @@ function filled(count: number) {
   return { write, prove, steps, hash: () => finish(steps()) };
 }
 
-const state = filled(50);
+const state = createFilledState(50);
 const stateHash = state.hash();
-const proofOf = (key: string): StateProof => state.prove(key)?.proof ?? expect.fail();
-const hashOf = (proof: StateProof) => stateHashFromProof(proof, sha256Bytes);
+const getProof = (key: string): StateProof => state.prove(key)?.proof ?? expect.fail();
+const hashFromProof = (proof: StateProof) => stateHashFromProof(proof, sha256Bytes);
 
 test("the state hash proves each key's value, and the absence of other keys", () => {
   for (let at = 0; at < 60; at += 1) {
-    const proof = proofOf(`key ${at}`);
+    const proof = getProof(`key ${at}`);
     expect(proof.held?.value ?? null).toBe(at < 50 ? `value ${at}` : null);
-    expect(hashOf(proof)).toBe(stateHash);
+    expect(hashFromProof(proof)).toBe(stateHash);
   }
 });
 
 test("leaves follow the documented layout", () => {
-  const beside = Array.from({ length: 99 }, (_, at) => proofOf(`none ${at}`).neighbour);
-  const leaves = Array.from({ length: 50 }, (_, at) => leafOf(`key ${at}`));
+  const beside = Array.from({ length: 99 }, (_, at) => getProof(`none ${at}`).neighbour);
+  const leaves = Array.from({ length: 50 }, (_, at) => computeLeaf(`key ${at}`));
   for (const neighbour of beside) {
     const isSystem = neighbour?.keyHash === sha256Bytes(Buffer.from("\x05secret"));
     if (neighbour !== null && !isSystem) expect(leaves).toContainEqual(neighbour);
@@ -55,8 +55,8 @@ test("leaves follow the documented layout", () => {
 });
 
 test("a proof reveals nothing about the cluster's own keys", () => {
-  expect(proofOf("secret").held).toBeNull();
-  expect(hashOf(proofOf("secret"))).toBe(stateHash);
+  expect(getProof("secret").held).toBeNull();
+  expect(hashFromProof(getProof("secret"))).toBe(stateHash);
 });
 
 test("every key is proven absent in an empty state", () => {
@@ -65,26 +65,26 @@ test("every key is proven absent in an empty state", () => {
   const hash = finish(hasher.hash(currentMoment(emptyStore())));
   const { proof } = hasher.prove(toBytes("a"), null) ?? expect.fail();
   expect(proof).toMatchObject({ siblings: [], neighbour: null });
-  expect(hashOf(proof)).toBe(hash);
+  expect(hashFromProof(proof)).toBe(hash);
 });
 
 test("a proof refers to the last hash until the next one is being computed", () => {
-  const changing = filled(300);
+  const changing = createFilledState(300);
   expect(changing.prove("key 1")).toBeNull();
   const before = changing.hash();
   for (let at = 0; at < 300; at += 1) changing.write("data", `key ${at}`, "later");
   const steps = changing.steps();
-  const given: (string | null)[] = [];
+  const provenHashes: (string | null)[] = [];
   do {
     const proven = changing.prove("key 1");
-    given.push(proven && hashOf(proven.proof));
+    provenHashes.push(proven && hashFromProof(proven.proof));
     expect(proven?.proof.held?.value ?? "value 1").toBe("value 1");
   } while (steps.next().done !== true);
-  expect(new Set(given)).toEqual(new Set([before, null]));
+  expect(new Set(provenHashes)).toEqual(new Set([before, null]));
   expect(changing.prove("key 1")?.proof.held?.value).toBe("later");
 });
 
-const [present, absent] = [proofOf("key 7"), proofOf("key 51")];
+const [present, absent] = [getProof("key 7"), getProof("key 51")];
 const held: ProvenValue = present.held ?? expect.fail();
 const salted = held.salt + held.value;
 const cutAt = (length: number) => ({
@@ -104,25 +104,28 @@ test.each<readonly [forgery: string, proof: StateProof]>([
   ["bytes that moved to the value", { ...present, held: cutAt(15) }],
   ["bytes that moved to the salt", { ...present, held: cutAt(17) }],
   ["a key that is there as absent", { ...present, held: null }],
-  ["itself as the neighbour", { ...proofOf("key 7"), held: null, neighbour: leafOf("key 7") }],
+  [
+    "itself as the neighbour",
+    { ...getProof("key 7"), held: null, neighbour: computeLeaf("key 7") },
+  ],
   ["an absent key as there", { ...absent, held }],
   ["a path that is cut", { ...present, siblings: present.siblings.slice(0, -1) }],
   ["a path that goes on", { ...present, siblings: [...present.siblings, "\0".repeat(32)] }],
   ["an absent key's path that is cut", { ...absent, siblings: absent.siblings.slice(0, -1) }],
-  ["a neighbour's leaf in place of nothing", { ...absent, neighbour: leafOf("key 8") }],
+  ["a neighbour's leaf in place of nothing", { ...absent, neighbour: computeLeaf("key 8") }],
 ])("a proof shows no %s", (_forgery, proof) => {
-  expect(hashOf(proof)).not.toBe(stateHash);
+  expect(hashFromProof(proof)).not.toBe(stateHash);
 });
 
 /** The leaf of an existing key, according to the documented layout. */
-function leafOf(key: string): StateProof["neighbour"] {
+function computeLeaf(key: string): StateProof["neighbour"] {
   const {
     createRevision,
     modRevision,
     version,
     lease: onLease,
     ...rest
-  } = proofOf(key).held ?? expect.fail();
+  } = getProof(key).held ?? expect.fail();
   const record = Buffer.alloc(27);
   record[0] = 3;
   for (const [at, each] of [createRevision, modRevision, version].entries()) {

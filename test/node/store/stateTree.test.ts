@@ -14,7 +14,7 @@ import { finish } from "../../../node/src/store/steps.ts";
 /** `recordHash` is null for a deletion. */
 type LeafChange = { readonly keyHash: string; readonly recordHash: string | null };
 
-function treeOf(sha256: Sha256) {
+function createTree(sha256: Sha256) {
   const tree = createStateTree<LeafChange>(sha256, {
     hashKey: (item) => item.keyHash,
     hashRecord: (item) => item.recordHash ?? expect.fail(),
@@ -34,9 +34,9 @@ function treeOf(sha256: Sha256) {
 }
 
 const hashText = (text: string) => sha256Bytes(Buffer.from(text, "latin1"));
-const bitOf = (hash: string, bit: number) => (hash.charCodeAt(bit >> 3) >> (7 - (bit % 8))) & 1;
+const getBit = (hash: string, bit: number) => (hash.charCodeAt(bit >> 3) >> (7 - (bit % 8))) & 1;
 const onSide = (leaves: readonly Leaf[], depth: number, side: number) =>
-  leaves.filter((leaf) => bitOf(leaf.keyHash, depth) === side);
+  leaves.filter((leaf) => getBit(leaf.keyHash, depth) === side);
 
 /** The root, computed directly from the definition of the tree. */
 function definedRoot(leaves: readonly Leaf[], depth = 0): string {
@@ -47,10 +47,10 @@ function definedRoot(leaves: readonly Leaf[], depth = 0): string {
   return hashText(`\x01${children.join("")}`);
 }
 
-function definedPath(leaves: readonly Leaf[], asked: string, depth = 0): TreePath {
+function definedPath(leaves: readonly Leaf[], queriedKey: string, depth = 0): TreePath {
   if (leaves.length <= 1) return { siblings: [], leaf: leaves[0] ?? null };
-  const side = bitOf(asked, depth);
-  const { siblings, leaf } = definedPath(onSide(leaves, depth, side), asked, depth + 1);
+  const side = getBit(queriedKey, depth);
+  const { siblings, leaf } = definedPath(onSide(leaves, depth, side), queriedKey, depth + 1);
   return { siblings: [definedRoot(onSide(leaves, depth, 1 - side), depth + 1), ...siblings], leaf };
 }
 
@@ -63,16 +63,16 @@ const batches = fc.array(
   fc.uniqueArray(fc.record({ keyHash, recordHash }), { selector: (change) => change.keyHash }),
 );
 
-const holding = (changes: readonly LeafChange[][]) =>
+const toFinalState = (changes: readonly LeafChange[][]) =>
   new Map(changes.flat().map((change) => [change.keyHash, change.recordHash]));
 
 test("the root depends only on the keys and their values", () => {
   fc.assert(
     fc.property(batches, (changes) => {
-      const tree = treeOf(sha256Bytes);
+      const tree = createTree(sha256Bytes);
       for (const batch of changes) tree.update(batch);
-      const atOnce = treeOf(sha256Bytes);
-      const held = [...holding(changes)].filter(([, record]) => record !== null);
+      const atOnce = createTree(sha256Bytes);
+      const held = [...toFinalState(changes)].filter(([, record]) => record !== null);
       atOnce.update(held.map(([key, record]) => ({ keyHash: key, recordHash: record })).reverse());
       expect(tree.root()).toBe(atOnce.root());
       expect(tree.root() === emptyRoot).toBe(held.length === 0);
@@ -82,19 +82,19 @@ test("the root depends only on the keys and their values", () => {
 
 test("a proof leads to the root, and shows the key's value or its absence", () => {
   fc.assert(
-    fc.property(batches, keyHash, (changes, asked) => {
-      const tree = treeOf(sha256Bytes);
+    fc.property(batches, keyHash, (changes, queriedKey) => {
+      const tree = createTree(sha256Bytes);
       for (const batch of changes) tree.update(batch);
-      const proof = tree.pathTo(asked);
-      expect(rootOfPath(sha256Bytes, asked, proof)).toBe(tree.root());
-      const found = proof.leaf?.keyHash === asked ? proof.leaf.recordHash : null;
-      expect(found).toBe(holding(changes).get(asked) ?? null);
+      const proof = tree.pathTo(queriedKey);
+      expect(rootOfPath(sha256Bytes, queriedKey, proof)).toBe(tree.root());
+      const found = proof.leaf?.keyHash === queriedKey ? proof.leaf.recordHash : null;
+      expect(found).toBe(toFinalState(changes).get(queriedKey) ?? null);
     }),
   );
 });
 
 test("no proof of a key can be passed off as another's absence", () => {
-  const tree = treeOf(sha256Bytes);
+  const tree = createTree(sha256Bytes);
   const keys = ["\0", "\x40", "\x80", "\xc0"].map((first) => first.padEnd(32, "x"));
   tree.update(keys.map((key) => ({ keyHash: key, recordHash: key })));
   const [first = "", second = ""] = keys;
@@ -105,7 +105,7 @@ test("no proof of a key can be passed off as another's absence", () => {
 });
 
 test("with four thousand keys a proof has about fourteen hashes", () => {
-  const tree = treeOf(sha256Bytes);
+  const tree = createTree(sha256Bytes);
   const count = 4_000;
   const keys = Array.from({ length: count }, (_, at) => sha256Bytes(Buffer.from(String(at))));
   tree.update(keys.map((key) => ({ keyHash: key, recordHash: key })));
@@ -122,15 +122,15 @@ test("roots and paths follow the definition of the tree after every batch of cha
     size: "max",
   });
   fc.assert(
-    fc.property(fc.array(batch, { maxLength: 5 }), anyKey, (changes, asked) => {
-      const tree = treeOf(sha256Bytes);
+    fc.property(fc.array(batch, { maxLength: 5 }), anyKey, (changes, queriedKey) => {
+      const tree = createTree(sha256Bytes);
       for (const [at, each] of changes.entries()) {
         tree.update(each);
-        const leaves = [...holding(changes.slice(0, at + 1))].flatMap(([key, record]) =>
+        const leaves = [...toFinalState(changes.slice(0, at + 1))].flatMap(([key, record]) =>
           record === null ? [] : [{ keyHash: key, recordHash: record }],
         );
         expect(tree.root()).toBe(definedRoot(leaves));
-        expect(tree.pathTo(asked)).toEqual(definedPath(leaves, asked));
+        expect(tree.pathTo(queriedKey)).toEqual(definedPath(leaves, queriedKey));
       }
     }),
     { seed: 1, numRuns: 12 },
@@ -139,7 +139,7 @@ test("roots and paths follow the definition of the tree after every batch of cha
 
 test("building a tree hashes each leaf and each branch once", () => {
   const inputs: string[] = [];
-  const tree = treeOf((bytes) => {
+  const tree = createTree((bytes) => {
     inputs.push(Buffer.from(bytes).toString("latin1"));
     return sha256Bytes(bytes);
   });

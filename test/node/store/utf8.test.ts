@@ -8,10 +8,10 @@ test("any text encodes to the same UTF-8 as Node's, and survives a round trip", 
     unit: fc.oneof(fc.string({ unit: "binary" }), fc.constant("\ud800%u41")),
   });
   fc.assert(
-    fc.property(text, (its) => {
-      const bytes = toUtf8(its);
-      expect(bytes).toBe(Buffer.from(its, "utf8").toString("latin1"));
-      expect(fromUtf8(bytes)).toBe(its.toWellFormed());
+    fc.property(text, (sample) => {
+      const bytes = toUtf8(sample);
+      expect(bytes).toBe(Buffer.from(sample, "utf8").toString("latin1"));
+      expect(fromUtf8(bytes)).toBe(sample.toWellFormed());
     }),
   );
 });

@@ -67,12 +67,12 @@ test("the open part shows which keys were written, but nothing about their value
 test("values can be left out individually, and the rest can still be checked", () => {
   const writes = [secret, { ...secret, key: toBytes("name"), value: toBytes("ada") }];
   const payload = encodeWrites(writes, sha256Bytes);
-  const shown = withoutValues(payload, (each) => each.kind === "put" && each.key === "name");
-  expect(readSealedValues(shown).map((one) => one?.value ?? null)).toEqual([null, "ada"]);
-  expect(openPartOf(shown)).toEqual(openPartOf(payload));
-  expect(valuesMatchHashes(shown, sha256Bytes)).toBe(true);
-  shown[shown.length - 1] = 0;
-  expect(valuesMatchHashes(shown, sha256Bytes)).toBe(false);
+  const redacted = withoutValues(payload, (each) => each.kind === "put" && each.key === "name");
+  expect(readSealedValues(redacted).map((one) => one?.value ?? null)).toEqual([null, "ada"]);
+  expect(openPartOf(redacted)).toEqual(openPartOf(payload));
+  expect(valuesMatchHashes(redacted, sha256Bytes)).toBe(true);
+  redacted[redacted.length - 1] = 0;
+  expect(valuesMatchHashes(redacted, sha256Bytes)).toBe(false);
 });
 
 test("moving bytes between a value and its salt is detected", () => {

@@ -11,66 +11,66 @@ import type { Check } from "../../../node/src/tee/check.ts";
 import type { BootFacts } from "../../../node/src/tee/eventLog.ts";
 import type { OsMeasurements } from "../../../node/src/tee/osMeasurements.ts";
 import type { Quote } from "../../../node/src/tee/quote/quote.ts";
-import { appId, composeHash, goodEvidence, goodReference, keyProofOf } from "./evidence.ts";
+import { appId, composeHash, createKeyProof, goodEvidence, goodReference } from "./evidence.ts";
 
-function failuresOf(evidence: Evidence, reference = goodReference): readonly Check[] {
+function failedChecks(evidence: Evidence, reference = goodReference): readonly Check[] {
   const checks = [...platformChecks(evidence), ...admissionChecks(evidence, reference)];
   return checks.filter(({ ok }) => !ok);
 }
 
-const quoted = (change: Partial<Quote>): Evidence => ({
+const withQuote = (change: Partial<Quote>): Evidence => ({
   ...goodEvidence,
   quote: { ...goodEvidence.quote, ...change },
 });
-const measured = (facts: Partial<BootFacts>): Evidence => ({
+const withBootFacts = (facts: Partial<BootFacts>): Evidence => ({
   ...goodEvidence,
   log: { ...goodEvidence.log, facts: { ...goodEvidence.log.facts, ...facts } },
 });
-const admitting = (admission: Partial<Admission>): Reference => ({
+const withAdmission = (admission: Partial<Admission>): Reference => ({
   ...goodReference,
   admission: { ...goodReference.admission, ...admission },
 });
-const proven = (change: Parameters<typeof keyProofOf>[0]): Evidence => ({
+const withKeyProof = (change: Parameters<typeof createKeyProof>[0]): Evidence => ({
   ...goodEvidence,
-  proof: { ...goodEvidence.proof, keyProof: keyProofOf(change) },
+  proof: { ...goodEvidence.proof, keyProof: createKeyProof(change) },
 });
 
 test("good evidence passes every check", () => {
-  expect(failuresOf(goodEvidence)).toEqual([]);
+  expect(failedChecks(goodEvidence)).toEqual([]);
 });
 
 test("the checks are listed in the same order, whichever fails", () => {
   const names = (evidence: Evidence) => platformChecks(evidence).map(({ name }) => name);
-  expect(names(quoted({ qeVendorId: "00".repeat(16) }))).toEqual(names(goodEvidence));
+  expect(names(withQuote({ qeVendorId: "00".repeat(16) }))).toEqual(names(goodEvidence));
   expect(new Set(names(goodEvidence)).size).toBe(names(goodEvidence).length);
 });
 
 const zeros = "00".repeat(48);
 const other = "99".repeat(48);
-const ofQuote: readonly [string, Evidence, Partial<Check>][] = [
-  ["QE vendor", quoted({ qeVendorId: "00".repeat(16) }), { actual: "00".repeat(16) }],
-  ["TDX module's signer", quoted({ mrSignerSeam: other }), { expected: zeros, actual: other }],
-  ["debug attribute", quoted({ tdAttributes: "0100001000000000" }), { expected: "clear" }],
+const platformCases: readonly [string, Evidence, Partial<Check>][] = [
+  ["QE vendor", withQuote({ qeVendorId: "00".repeat(16) }), { actual: "00".repeat(16) }],
+  ["TDX module's signer", withQuote({ mrSignerSeam: other }), { expected: zeros, actual: other }],
+  ["debug attribute", withQuote({ tdAttributes: "0100001000000000" }), { expected: "clear" }],
   [
     "TD attributes",
-    quoted({ tdAttributes: "0000003000000000" }),
+    withQuote({ tdAttributes: "0000003000000000" }),
     { actual: "0000003000000000: MIGRATABLE set" },
   ],
   [
     "TD attributes",
-    quoted({ tdAttributes: "0000000000000000" }),
+    withQuote({ tdAttributes: "0000000000000000" }),
     { actual: "0000000000000000: SEPT_VE_DISABLE clear" },
   ],
   [
     "MR config id",
-    quoted({ mrConfigId: `01${"cc".repeat(32)}${"00".repeat(15)}` }),
+    withQuote({ mrConfigId: `01${"cc".repeat(32)}${"00".repeat(15)}` }),
     { expected: `01${composeHash}${"00".repeat(15)}` },
   ],
-  ["compose hash event", measured({ composeHash: null }), { actual: "none" }],
-  ["app id event", measured({ appId: null }), { actual: "none" }],
-  ["instance id event", measured({ instanceId: null }), { actual: "none" }],
+  ["compose hash event", withBootFacts({ composeHash: null }), { actual: "none" }],
+  ["app id event", withBootFacts({ appId: null }), { actual: "none" }],
+  ["instance id event", withBootFacts({ instanceId: null }), { actual: "none" }],
 ];
-test.each(ofQuote)("%s is the only platform check that fails", (name, evidence, found) => {
+test.each(platformCases)("%s is the only platform check that fails", (name, evidence, found) => {
   const failures = platformChecks(evidence).filter(({ ok }) => !ok);
   expect(failures).toEqual([expect.objectContaining({ name, ...found })]);
 });
@@ -81,7 +81,7 @@ test.each([0, 1, 2, 3])(
     const rtmrs = [...goodEvidence.quote.rtmrs] as [string, string, string, string];
     rtmrs[register] = other;
     const replayed = { ...goodEvidence, log: { ...goodEvidence.log, rtmrs } };
-    expect(failuresOf(replayed)).toEqual([
+    expect(failedChecks(replayed)).toEqual([
       {
         name: `event log, RTMR${register}`,
         ok: false,
@@ -95,13 +95,13 @@ test.each([0, 1, 2, 3])(
 test("a digest that does not match its event fails, and the check names the event", () => {
   const wrongDigest = { event: "compose-hash", expected: "aa", actual: "bb" };
   const log = { ...goodEvidence.log, wrongDigest };
-  expect(failuresOf({ ...goodEvidence, log })).toEqual([
+  expect(failedChecks({ ...goodEvidence, log })).toEqual([
     { name: "event log, digests", ok: false, expected: "aa for compose-hash", actual: "bb" },
   ]);
 });
 
 const listed = "one that the contract allows";
-const ofReference: readonly [string, Reference, Partial<Check>][] = [
+const referenceCases: readonly [string, Reference, Partial<Check>][] = [
   [
     "TCB status",
     { ...goodReference, trust: { tcbStatus: "OutOfDate", advisoryIds: ["INTEL-SA-1"] } },
@@ -109,26 +109,38 @@ const ofReference: readonly [string, Reference, Partial<Check>][] = [
   ],
   [
     "compose hash",
-    admitting({ composeHashAllowed: false }),
+    withAdmission({ composeHashAllowed: false }),
     { expected: listed, actual: composeHash },
   ],
-  ["app id", admitting({ appId: "ff".repeat(20) }), { expected: "ff".repeat(20), actual: appId }],
+  [
+    "app id",
+    withAdmission({ appId: "ff".repeat(20) }),
+    { expected: "ff".repeat(20), actual: appId },
+  ],
   ["instance id", { ...goodReference, record: { instanceId: "ee".repeat(20) } }, {}],
-  ["OS image", admitting({ osImageAllowed: false }), { expected: listed, actual: "05".repeat(32) }],
-  ["device", admitting({ deviceAllowed: false }), { expected: listed, actual: "de".repeat(32) }],
-  ["KMS root", admitting({ kmsRoot: memberId(`0x${"99".repeat(20)}`) }), {}],
+  [
+    "OS image",
+    withAdmission({ osImageAllowed: false }),
+    { expected: listed, actual: "05".repeat(32) },
+  ],
+  [
+    "device",
+    withAdmission({ deviceAllowed: false }),
+    { expected: listed, actual: "de".repeat(32) },
+  ],
+  ["KMS root", withAdmission({ kmsRoot: memberId(`0x${"99".repeat(20)}`) }), {}],
 ];
-test.each(ofReference)(
+test.each(referenceCases)(
   "%s is checked against the contract and the policy",
   (name, reference, found) => {
-    const [first] = failuresOf(goodEvidence, reference);
+    const [first] = failedChecks(goodEvidence, reference);
     expect(first).toMatchObject({ name, ...found });
   },
 );
 
 test("a TCB status that the policy allows may still be too old for the contract", () => {
   const trust = { tcbStatus: "SWHardeningNeeded", advisoryIds: [] };
-  expect(failuresOf(goodEvidence, { ...goodReference, trust })).toEqual([
+  expect(failedChecks(goodEvidence, { ...goodReference, trust })).toEqual([
     {
       name: "TCB status by contract",
       ok: false,
@@ -136,14 +148,14 @@ test("a TCB status that the policy allows may still be too old for the contract"
       actual: "SWHardeningNeeded",
     },
   ]);
-  const relaxed = admitting({ tcbUpToDateRequired: false });
-  expect(failuresOf(goodEvidence, { ...relaxed, trust })).toEqual([]);
+  const relaxed = withAdmission({ tcbUpToDateRequired: false });
+  expect(failedChecks(goodEvidence, { ...relaxed, trust })).toEqual([]);
 });
 
 test("a machine that measured no OS image is refused where images are restricted, and only there", () => {
-  const without = measured({ osImageHash: null });
-  expect(failuresOf(without)).toMatchObject([{ name: "OS image", actual: "none" }]);
-  expect(failuresOf(without, admitting({ osImagesRestricted: false }))).toEqual([]);
+  const without = withBootFacts({ osImageHash: null });
+  expect(failedChecks(without)).toMatchObject([{ name: "OS image", actual: "none" }]);
+  expect(failedChecks(without, withAdmission({ osImagesRestricted: false }))).toEqual([]);
 });
 
 const image: OsMeasurements = {
@@ -161,31 +173,33 @@ const withImages = (...osMeasurements: OsMeasurements[]): Reference => ({
 test("matching one listed image is enough, and RTMR0 may be left out", () => {
   const { rtmr0: _, ...open } = image;
   const stranger = { ...image, name: "old", mrTd: other };
-  expect(failuresOf(goodEvidence, withImages(stranger, image))).toEqual([]);
-  expect(failuresOf(quoted({ mrTd: image.mrTd }), withImages(open))).toEqual([]);
+  expect(failedChecks(goodEvidence, withImages(stranger, image))).toEqual([]);
+  expect(failedChecks(withQuote({ mrTd: image.mrTd }), withImages(open))).toEqual([]);
 });
 
 test.each(["mrTd", "rtmr0", "rtmr1", "rtmr2"] as const)(
   "a value of %s that no listed image has is refused",
   (register) => {
-    const found = failuresOf(goodEvidence, withImages({ ...image, [register]: other }));
+    const found = failedChecks(goodEvidence, withImages({ ...image, [register]: other }));
     expect(found).toMatchObject([{ name: "OS measurements", expected: "those of dstack-0.5.8" }]);
     expect(found[0]?.actual).toContain(`MRTD ${image.mrTd}`);
   },
 );
 
 test("a key that dstack gave to another instance, app or wallet fails the check of that link", () => {
-  const elsewhere = proven({ purpose: `cluster-node:${"ee".repeat(20)}` });
-  expect(failuresOf(elsewhere)).toMatchObject([{ name: "app key" }]);
-  expect(failuresOf(proven({ purpose: "disk" }))).toMatchObject([{ name: "app key" }]);
-  expect(failuresOf(proven({ appId: "ff".repeat(20) }))).toMatchObject([{ name: "KMS root" }]);
+  const elsewhere = withKeyProof({ purpose: `cluster-node:${"ee".repeat(20)}` });
+  expect(failedChecks(elsewhere)).toMatchObject([{ name: "app key" }]);
+  expect(failedChecks(withKeyProof({ purpose: "disk" }))).toMatchObject([{ name: "app key" }]);
+  expect(failedChecks(withKeyProof({ appId: "ff".repeat(20) }))).toMatchObject([
+    { name: "KMS root" },
+  ]);
   const wallet = memberId(`0x${"44".repeat(20)}`);
   const stolen = { ...goodEvidence, proof: { ...goodEvidence.proof, wallet } };
-  expect(failuresOf(stolen)).toMatchObject([{ name: "derived key", expected: wallet }]);
+  expect(failedChecks(stolen)).toMatchObject([{ name: "derived key", expected: wallet }]);
 });
 
 test("keys that are not points on the curve fail their checks without an exception", () => {
-  const broken = { ...keyProofOf(), derivedPublicKey: `0x${"00".repeat(64)}` };
+  const broken = { ...createKeyProof(), derivedPublicKey: `0x${"00".repeat(64)}` };
   const evidence = { ...goodEvidence, proof: { ...goodEvidence.proof, keyProof: broken } };
-  expect(failuresOf(evidence).map(({ name }) => name)).toEqual(["derived key", "app key"]);
+  expect(failedChecks(evidence).map(({ name }) => name)).toEqual(["derived key", "app key"]);
 });

@@ -6,15 +6,22 @@ import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts"
 import { createBootProver } from "../../../node/src/tee/own/proveBoot.ts";
 import { parseQuote } from "../../../node/src/tee/quote/quote.ts";
 import { statementChecks } from "../../../node/src/tee/statement.ts";
-import { faultOf } from "../../support/faults.ts";
+import { catchFault } from "../../support/faults.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import { type Simulator, startSimulator } from "../../support/simulator.ts";
-import { admissionOf, chainOf, cluster, key, tlsKey, verificationOf } from "./support.ts";
+import {
+  cluster,
+  createTestChain,
+  createTestVerification,
+  key,
+  permissiveAdmission,
+  tlsKey,
+} from "./support.ts";
 
 let simulator: Simulator;
 let enclave: Enclave;
 let other: Enclave;
-let chain: ReturnType<typeof chainOf>;
+let chain: ReturnType<typeof createTestChain>;
 let nowMs: number;
 let quotes: number;
 
@@ -26,7 +33,7 @@ beforeAll(async () => {
 });
 afterAll(() => simulator.stop());
 beforeEach(() => {
-  chain = chainOf(10, admissionOf(simulator));
+  chain = createTestChain(10, permissiveAdmission(simulator));
   nowMs = 0;
   quotes = 0;
 });
@@ -54,7 +61,8 @@ function prover(of: Enclave = enclave, bound = cluster): ProveBoot {
 }
 
 function verifier(limits: { graceMs?: number; ageMsMax?: number } = {}): VerifyBoot {
-  return verificationOf(simulator, chain, enclave, { ...limits, clockMs: () => nowMs }).verify;
+  return createTestVerification(simulator, chain, enclave, { ...limits, clockMs: () => nowMs })
+    .verify;
 }
 
 test("a proof vouches for the boot that made it", async () => {
@@ -83,13 +91,13 @@ test("a genuine quote does not vouch for another key, wallet, cluster or block",
     { blockHash: `0x${"0".repeat(64)}` },
   ];
   for (const change of forged) {
-    const fault = await faultOf(verifier()({ ...proof, ...change }));
+    const fault = await catchFault(verifier()({ ...proof, ...change }));
     expect(fault).toMatchObject({ code: "quote.reportDataMismatch" });
   }
   const elsewhere = await prover(enclave, { ...cluster, contract: `0x${"c1".repeat(20)}` })();
   const otherChain = await prover(enclave, { ...cluster, chainId: 1 })();
   for (const foreign of [elsewhere, otherChain]) {
-    const fault = await faultOf(verifier()(foreign));
+    const fault = await catchFault(verifier()(foreign));
     expect(fault).toMatchObject({ code: "quote.reportDataMismatch" });
   }
 });
@@ -107,7 +115,7 @@ test("a quote is refused without its wallet's own signature", async () => {
   const proof = await prover()();
   const { signature } = await prover(other)();
 
-  const fault = await faultOf(verifier()({ ...proof, signature }));
+  const fault = await catchFault(verifier()({ ...proof, signature }));
   expect(fault).toMatchObject({ code: "quote.walletMismatch", expected: enclave.wallet.address });
 });
 
@@ -115,7 +123,7 @@ test("a proof whose block is not on the chain is refused", async () => {
   const proof = await prover()();
   chain.reorganise(5);
 
-  const fault = await faultOf(verifier()(proof));
+  const fault = await catchFault(verifier()(proof));
   expect(fault).toMatchObject({ code: "quote.blockUnknown", blockNumber: "7" });
 });
 
@@ -126,7 +134,7 @@ test("a proof is stale once the chain has advanced for longer than allowed", asy
   await expect(verifier()(proof)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
 
   chain.extend(1);
-  expect(await faultOf(verifier()(proof))).toEqual({
+  expect(await catchFault(verifier()(proof))).toEqual({
     code: "quote.stale",
     ageMs: 602_000,
     ageMsMax: 600_000,
@@ -147,19 +155,19 @@ test("a proof made just now is fresh, however old the blocks are", async () => {
   mineAt(6);
   await expect(verifier()(proof)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
   mineAt(7);
-  expect(await faultOf(verifier()(proof))).toMatchObject({ code: "quote.stale", ageMs: hourMs });
+  expect(await catchFault(verifier()(proof))).toMatchObject({ code: "quote.stale", ageMs: hourMs });
   await expect(verifier()(await prover()())).resolves.toMatchObject({ tcbStatus: "UpToDate" });
 });
 
 test("a proof ages by the verifier's own clock when no more blocks are mined", async () => {
-  const kept = await prover()();
+  const proof = await prover()();
   const verify = verifier();
   chain.extend(3);
-  await verify(kept);
+  await verify(proof);
   nowMs = 600_000;
-  await expect(verify(kept)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
+  await expect(verify(proof)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
   nowMs = 600_001;
-  expect(await faultOf(verify(kept))).toEqual({
+  expect(await catchFault(verify(proof))).toEqual({
     code: "quote.stale",
     ageMs: 600_001,
     ageMsMax: 600_000,
@@ -176,14 +184,14 @@ test("a proof is accepted during the grace period while the chain is unreachable
   nowMs = 60_000;
   await expect(verify(proof)).resolves.toMatchObject({ tcbStatus: "UpToDate" });
   nowMs = 60_001;
-  expect(await faultOf(verify(proof))).toMatchObject({ code: "chain.unreachable" });
+  expect(await catchFault(verify(proof))).toMatchObject({ code: "chain.unreachable" });
 });
 
 test("a pruned block does not count as an unreachable chain", async () => {
   const old = await prover()();
   chain.extend(1_000);
   const { blockAt } = chain;
-  // Endpoints that keep only the newer blocks answer like this.
+  // Endpoints that keep only the newer blocks respond like this.
   chain.blockAt = async (number) => {
     if (number > 100n) return await blockAt(number);
     throw new ClusterError({ code: "chain.unreachable" }, "pruned history unavailable");
@@ -196,7 +204,7 @@ test("a pruned block does not count as an unreachable chain", async () => {
 test("a verifier that has never reached the chain accepts nothing while it is unreachable", async () => {
   const proof = await prover()();
   chain.state.away = true;
-  expect(await faultOf(verifier()(proof))).toMatchObject({ code: "chain.unreachable" });
+  expect(await catchFault(verifier()(proof))).toMatchObject({ code: "chain.unreachable" });
 });
 
 test("garbage in any field is a malformed proof, whatever the field", async () => {
@@ -205,7 +213,7 @@ test("garbage in any field is a malformed proof, whatever the field", async () =
   for (const field of Object.keys(proof).filter((name) => name !== "eventLog")) {
     for (const value of garbage) {
       const broken = { ...proof, [field]: value } as BootProof;
-      expect(await faultOf(verifier()(broken))).toMatchObject({ code: "quote.malformed" });
+      expect(await catchFault(verifier()(broken))).toMatchObject({ code: "quote.malformed" });
     }
   }
 });

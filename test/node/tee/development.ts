@@ -1,4 +1,4 @@
-/** The simulator's own hierarchy and PCCS in this process, with the test's clock. */
+/** The simulator's certificate hierarchy and PCCS, run in this process with the test's clock. */
 import { createServer } from "node:http";
 import type { CollateralFault } from "../../../simulator/src/faults.ts";
 import {
@@ -16,12 +16,15 @@ import { listenLocally } from "../../support/servers.ts";
 
 export const model = { fmspc: "00de57ac0000", authority: "platform" } as const;
 
-export async function hierarchy(seed = "test"): Promise<Pki> {
+export async function createTestPki(seed = "test"): Promise<Pki> {
   return await createPki(seed, "default");
 }
 
 /** A raw quote of a machine without measurements. */
-export function quoteOf(pki: Pki, change: { readonly teeTcbSvn?: Uint8Array } = {}): Uint8Array {
+export function createRawQuote(
+  pki: Pki,
+  change: { readonly teeTcbSvn?: Uint8Array } = {},
+): Uint8Array {
   const empty = (bytes: number) => new Uint8Array(bytes);
   const register = empty(48);
   const region = encodeSignedRegion(
@@ -45,45 +48,48 @@ export function quoteOf(pki: Pki, change: { readonly teeTcbSvn?: Uint8Array } = 
   return encodeQuote(region, quoteSigner(pki)(region));
 }
 
-const answers = new Map<Pki, CollateralHandler>();
+const handlers = new Map<Pki, CollateralHandler>();
 
 /** The certificates are issued only once. */
-function answerOf(pki: Pki): CollateralHandler {
-  const answer = answers.get(pki) ?? createCollateralHandler(pki);
-  answers.set(pki, answer);
-  return answer;
+function getHandler(pki: Pki): CollateralHandler {
+  const handle = handlers.get(pki) ?? createCollateralHandler(pki);
+  handlers.set(pki, handle);
+  return handle;
 }
 
 export type Pccs = Awaited<ReturnType<typeof startPccs>>;
 
-/** How a service, or somebody in between, changes the honest answer to a question. */
-export type Change = (question: CollateralRequest, answer: CollateralHandler) => Promise<Reply>;
+/** How a PCCS, or a man in the middle, changes the honest response to a request. */
+export type PccsTamper = (
+  collateralRequest: CollateralRequest,
+  handle: CollateralHandler,
+) => Promise<Reply>;
 
 /** A service that applies the TCB levels of a real model of processors. */
-export function withLevelsOf(pki: Pki, model: IntelModel): Change {
-  const answer = createCollateralHandler(pki, model);
-  return (question) => answer(question);
+export function withIntelTcbLevels(pki: Pki, model: IntelModel): PccsTamper {
+  const handle = createCollateralHandler(pki, model);
+  return (collateralRequest) => handle(collateralRequest);
 }
 
 /** Serves on the loopback until the test ends. */
 export async function startPccs(
   pki: Pki,
-  change: Change = (question, honestly) => honestly(question),
+  change: PccsTamper = (collateralRequest, forward) => forward(collateralRequest),
 ) {
   const state = {
     faults: [] as readonly CollateralFault[],
     now: new Date(),
     asked: [] as string[],
-    /** If true, questions are accepted but never answered. */
+    /** If true, requests are accepted but get no response. */
     isMute: false,
   };
-  const answer = answerOf(pki);
+  const handle = getHandler(pki);
   const server = createServer(async (request, response) => {
     const { pathname: path, searchParams: query } = new URL(request.url ?? "/", "http://pccs");
     state.asked.push(request.url ?? "/");
     if (state.isMute) return;
     const { faults, now } = state;
-    const reply = await change({ path, query, faults, now }, answer);
+    const reply = await change({ path, query, faults, now }, handle);
     response.writeHead(reply.status, reply.headers).end(reply.body);
   });
   const port = await listenLocally(server);

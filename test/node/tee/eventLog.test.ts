@@ -32,9 +32,9 @@ const sha384 = (...parts: readonly (string | Buffer)[]) => {
   for (const part of parts) hash.update(part);
   return hash.digest();
 };
-const digestOf = (name: string, payload: string) =>
+const eventDigest = (name: string, payload: string) =>
   sha384(Buffer.from("01000008", "hex"), `:${name}:`, Buffer.from(payload, "hex"));
-const extended = (...digests: readonly Buffer[]) =>
+const extendRegister = (...digests: readonly Buffer[]) =>
   digests.reduce((register, digest) => sha384(register, digest), Buffer.alloc(48)).toString("hex");
 
 const appId = "a9".repeat(20);
@@ -42,32 +42,34 @@ const composeHash = "c5".repeat(32);
 
 test("digests of run-time events are computed from name and payload", () => {
   const { rtmrs, wrongDigest } = read([runtime("app-id", appId), runtime("system-ready")]);
-  expect(rtmrs[3]).toBe(extended(digestOf("app-id", appId), digestOf("system-ready", "")));
+  expect(rtmrs[3]).toBe(
+    extendRegister(eventDigest("app-id", appId), eventDigest("system-ready", "")),
+  );
   expect(rtmrs[0]).toBe("00".repeat(48));
   expect(wrongDigest).toBeNull();
 });
 
 test("a run-time event's own digest is not used, and is reported if it is wrong", () => {
-  const right = digestOf("app-id", appId).toString("hex");
+  const right = eventDigest("app-id", appId).toString("hex");
   const lie = "1e".repeat(48);
   expect(read([runtime("app-id", appId, right)]).wrongDigest).toBeNull();
   const { rtmrs, wrongDigest } = read([runtime("app-id", appId, lie)]);
-  expect(rtmrs[3]).toBe(extended(digestOf("app-id", appId)));
+  expect(rtmrs[3]).toBe(extendRegister(eventDigest("app-id", appId)));
   expect(wrongDigest).toEqual({ event: "app-id", expected: right, actual: lie });
 });
 
 test("boot events extend their own registers by the digests given, zeros on the right", () => {
   const short = "ab".repeat(32);
   const { rtmrs } = read([boot(0, short), boot(1, "cd".repeat(48))]);
-  expect(rtmrs[0]).toBe(extended(Buffer.from(short.padEnd(96, "0"), "hex")));
-  expect(rtmrs[1]).toBe(extended(Buffer.from("cd".repeat(48), "hex")));
+  expect(rtmrs[0]).toBe(extendRegister(Buffer.from(short.padEnd(96, "0"), "hex")));
+  expect(rtmrs[1]).toBe(extendRegister(Buffer.from("cd".repeat(48), "hex")));
   expect(rtmrs[3]).toBe("00".repeat(48));
 });
 
 test("version 2 events are hashed as JSON with sorted members", () => {
   const event = { ...runtime("app-id", appId), version: 2 };
   const text = `{"name":"app-id","payload":"${appId}","type":134217729}`;
-  expect(read([event]).rtmrs[3]).toBe(extended(sha384(text)));
+  expect(read([event]).rtmrs[3]).toBe(extendRegister(sha384(text)));
 });
 
 test("the first event of a name counts", () => {
@@ -94,7 +96,7 @@ test("a renamed event does not replay to the same register", () => {
   // The application itself calls EmitEvent.
   const emitted = runtime("compose-hash", composeHash);
   const masked = guests.map(({ event, event_payload }) => ({
-    ...runtime("", "", digestOf(event, event_payload).toString("hex")),
+    ...runtime("", "", eventDigest(event, event_payload).toString("hex")),
     event_type: 0,
   }));
   const log = read([...masked, emitted]);
@@ -137,6 +139,6 @@ test.each([
   ["half a byte", JSON.stringify([runtime("a", "abc")]), "0.event_payload"],
   ["too long a digest", JSON.stringify([runtime("a", "", "ab".repeat(49))]), "0.digest"],
   ["too many events", JSON.stringify(Array.from({ length: 4_097 }, () => runtime("a"))), "the top"],
-])("%s is refused, and the error says where", (_, text, place) => {
-  expect(() => readEventLog(text)).toThrow(place);
+])("%s is refused, and the error says where", (_, text, position) => {
+  expect(() => readEventLog(text)).toThrow(position);
 });

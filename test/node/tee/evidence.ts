@@ -20,7 +20,7 @@ const [kms, app, derived] = ["01", "02", "03"].map((byte) => hexToBytes(byte.rep
 ];
 
 /** The chain of signatures that dstack makes, built by dstack's rules. */
-export function keyProofOf(
+export function createKeyProof(
   change: { readonly purpose?: string; readonly appId?: string } = {},
 ): KeyProof {
   const { purpose = `cluster-node:${instanceId}` } = change;
@@ -74,7 +74,7 @@ const proof: BootProof = {
   quote: "",
   eventLog: "[]",
   signature: `0x${"51".repeat(65)}`,
-  keyProof: keyProofOf(),
+  keyProof: createKeyProof(),
 };
 
 export const goodEvidence: Evidence = {

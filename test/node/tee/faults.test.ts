@@ -1,4 +1,4 @@
-/** What a verifier says about each fault that the real simulator can have. */
+/** What a verifier reports for each fault that the real simulator can inject. */
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,11 +9,17 @@ import { getWalletDerivation, proveKey } from "../../../node/src/tee/keyProof.ts
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
 import { createWallet } from "../../../node/src/tee/own/wallet.ts";
-import { faultOf } from "../../support/faults.ts";
+import { catchFault } from "../../support/faults.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import { type Simulator, type SimulatorOptions, startSimulator } from "../../support/simulator.ts";
-import { admissionOf, chainOf, proverOf, type VerifierChange, verificationOf } from "./support.ts";
+import {
+  createTestChain,
+  createTestProver,
+  createTestVerification,
+  permissiveAdmission,
+  type VerifierOverrides,
+} from "./support.ts";
 
 let simulator: Simulator;
 let enclave: Enclave;
@@ -23,27 +29,33 @@ beforeAll(async () => {
 });
 afterAll(() => simulator.stop());
 
-const chain = () => chainOf(10, admissionOf(simulator));
+const chain = () => createTestChain(10, permissiveAdmission(simulator));
 
 /** The fault that a verifier for the good simulator finds in a proof from another one. */
-async function faultWith(options: SimulatorOptions): Promise<unknown> {
+async function verifyFaultySimulator(options: SimulatorOptions): Promise<unknown> {
   const bad = await startSimulator({ instances: 1, ...options });
   try {
     const log = recordingLog().log;
     const member = await openEnclave({ endpoint: bad.sockets[0], log });
-    const there = chain();
-    const prove = proverOf(member, there);
+    const testChain = chain();
+    const prove = createTestProver(member, testChain);
     if (options.faults?.includes("replayed-quote") === true) await member.quote(new Uint8Array(64));
-    return await faultOf(verificationOf(simulator, there, member).verify(await prove()));
+    return await catchFault(
+      createTestVerification(simulator, testChain, member).verify(await prove()),
+    );
   } finally {
     await bad.stop();
   }
 }
 
-async function proofAndVerifier(change: VerifierChange = {}) {
-  const there = chain();
-  const proof = await proverOf(enclave, there)();
-  return { proof, there, ...verificationOf(simulator, there, enclave, change) };
+async function proofAndVerifier(change: VerifierOverrides = {}) {
+  const testChain = chain();
+  const proof = await createTestProver(enclave, testChain)();
+  return {
+    proof,
+    there: testChain,
+    ...createTestVerification(simulator, testChain, enclave, change),
+  };
 }
 
 test("a valid proof is accepted", async () => {
@@ -61,7 +73,7 @@ test.each([
   ["foreign-root", rejectedFor("chain of trust")],
   ["bad-signature", rejectedFor("chain of trust")],
 ] as const)("%s is reported by its name", async (fault, expected) => {
-  expect(await faultWith({ faults: [fault] })).toMatchObject(expected);
+  expect(await verifyFaultySimulator({ faults: [fault] })).toMatchObject(expected);
 });
 
 test.each([
@@ -75,46 +87,50 @@ test.each([
   await simulator.setFaults([fault]);
   try {
     const { proof, verify } = await proofAndVerifier();
-    expect(await faultOf(verify(proof))).toMatchObject(expected);
+    expect(await catchFault(verify(proof))).toMatchObject(expected);
   } finally {
     await simulator.setFaults([]);
   }
 });
 
 test("a boot is refused once the contract stops allowing it, and accepted when it is allowed again", async () => {
-  const { proof, there, verify, reverify } = await proofAndVerifier();
+  const { proof, there: testChain, verify, reverify } = await proofAndVerifier();
   await verify(proof);
-  there.state.admission = { ...there.state.admission, composeHashAllowed: false };
-  expect(await faultOf(reverify(proof))).toEqual({
+  testChain.state.admission = { ...testChain.state.admission, composeHashAllowed: false };
+  expect(await catchFault(reverify(proof))).toEqual({
     ...rejectedFor("compose hash"),
     expected: "one that the contract allows",
     actual: simulator.composeHash,
   });
-  there.state.admission = { ...there.state.admission, composeHashAllowed: true };
+  testChain.state.admission = { ...testChain.state.admission, composeHashAllowed: true };
   expect(await reverify(proof)).toMatchObject({ composeHash: simulator.composeHash });
 });
 
 test("a running boot can be verified again, however old its block is", async () => {
-  const { proof, there, verify, reverify } = await proofAndVerifier();
-  there.extend(1_000);
-  expect(await faultOf(verify(proof))).toMatchObject({ code: "quote.stale" });
+  const { proof, there: testChain, verify, reverify } = await proofAndVerifier();
+  testChain.extend(1_000);
+  expect(await catchFault(verify(proof))).toMatchObject({ code: "quote.stale" });
   expect(await reverify(proof)).toMatchObject({ tcbStatus: "UpToDate" });
 });
 
 test("a clock that was turned back does not keep collateral alive: the chain's time counts", async () => {
-  const { proof, there, verify } = await proofAndVerifier({
+  const {
+    proof,
+    there: testChain,
+    verify,
+  } = await proofAndVerifier({
     dateMs: () => 0,
     ageMsMax: Number.MAX_SAFE_INTEGER,
   });
-  there.stamp(Date.now());
+  testChain.stamp(Date.now());
   expect(await verify(proof)).toMatchObject({ tcbStatus: "UpToDate" });
   const fortyDays = 40 * 86_400_000;
-  there.stamp(Date.now() + fortyDays);
-  expect(await faultOf(verify(proof))).toMatchObject({ code: "quote.unverifiable" });
+  testChain.stamp(Date.now() + fortyDays);
+  expect(await catchFault(verify(proof))).toMatchObject({ code: "quote.unverifiable" });
 });
 
 test("only listed OS measurements are accepted where some are listed", async () => {
-  const { mrTd, rtmr0, rtmr1, rtmr2 } = await measurementsIn(enclave);
+  const { mrTd, rtmr0, rtmr1, rtmr2 } = await readMeasurements(enclave);
   const file = (image: object) => {
     const path = join(temporaryFolder(), "images.json");
     writeFileSync(path, JSON.stringify([{ name: "simulator", ...image }]));
@@ -124,10 +140,10 @@ test("only listed OS measurements are accepted where some are listed", async () 
   expect(await good.verify(good.proof)).toMatchObject({ tcbStatus: "UpToDate" });
   const other = "99".repeat(48);
   const bad = await proofAndVerifier({ osMeasurements: file({ mrTd: other, rtmr1, rtmr2 }) });
-  expect(await faultOf(bad.verify(bad.proof))).toMatchObject(rejectedFor("OS measurements"));
+  expect(await catchFault(bad.verify(bad.proof))).toMatchObject(rejectedFor("OS measurements"));
 });
 
-async function measurementsIn(of: Enclave) {
+async function readMeasurements(of: Enclave) {
   const { quote } = await of.quote(new Uint8Array(64));
   const at = (offset: number) => quote.slice(offset * 2, (offset + 48) * 2);
   return { mrTd: at(184), rtmr0: at(376), rtmr1: at(424), rtmr2: at(472) };
@@ -150,16 +166,19 @@ test("an instance cannot pose as another instance or a listed OS image by emitti
   }
   // All instances share the app's key, and GetKey accepts any path and purpose.
   const { path, purpose } = getWalletDerivation(victimId, null);
-  const answer = await createGuestAgent(socket).key(path, purpose);
-  const { proof: keyProof } = proveKey(answer, purpose, shared.appId);
+  const derived = await createGuestAgent(socket).key(path, purpose);
+  const { proof: keyProof } = proveKey(derived, purpose, shared.appId);
   const own = await openEnclave({ endpoint: socket, log: recordingLog().log });
-  const there = chainOf(10, admissionOf(shared));
-  const proof = await proverOf({ ...own, wallet: createWallet(answer.key), keyProof }, there)();
+  const testChain = createTestChain(10, permissiveAdmission(shared));
+  const proof = await createTestProver(
+    { ...own, wallet: createWallet(derived.key), keyProof },
+    testChain,
+  )();
 
-  const { verify } = verificationOf(shared, there, { instanceId: victimId });
-  expect(await faultOf(verify(proof))).toMatchObject(rejectedFor("instance id"));
+  const { verify } = createTestVerification(shared, testChain, { instanceId: victimId });
+  expect(await catchFault(verify(proof))).toMatchObject(rejectedFor("instance id"));
   const masked = { ...proof, eventLog: withoutNames(proof.eventLog) };
-  expect(await faultOf(verify(masked))).toMatchObject(rejectedFor("event log, digests"));
+  expect(await catchFault(verify(masked))).toMatchObject(rejectedFor("event log, digests"));
 });
 
 /** Presents the guest's own events as boot events, which have digests but no names. */
@@ -167,7 +186,7 @@ function withoutNames(eventLog: string): string {
   type Entry = { readonly imr: number; readonly event: string; readonly event_payload: string };
   const entries = JSON.parse(eventLog) as Entry[];
   const ready = entries.findIndex(({ event }) => event === "system-ready");
-  const digestOf = ({ event, event_payload: payload }: Entry) =>
+  const eventDigest = ({ event, event_payload: payload }: Entry) =>
     createHash("sha384")
       .update(Buffer.from("01000008", "hex"))
       .update(`:${event}:`)
@@ -176,24 +195,26 @@ function withoutNames(eventLog: string): string {
   const nameless = { event_type: 0, event: "", event_payload: "" };
   return JSON.stringify(
     entries.map((entry, at) =>
-      entry.imr === 3 && at <= ready ? { ...entry, ...nameless, digest: digestOf(entry) } : entry,
+      entry.imr === 3 && at <= ready
+        ? { ...entry, ...nameless, digest: eventDigest(entry) }
+        : entry,
     ),
   );
 }
 
 test("an unreadable event log rejects the boot that signed it", async () => {
   const { proof, verify } = await proofAndVerifier();
-  expect(await faultOf(verify({ ...proof, eventLog: "{}" }))).toMatchObject({
+  expect(await catchFault(verify({ ...proof, eventLog: "{}" }))).toMatchObject({
     ...rejectedFor("evidence"),
     actual: expect.stringContaining("its event log"),
   });
 });
 
 test("a member whose record names another instance id is refused", async () => {
-  const there = chain();
-  const proof: BootProof = await proverOf(enclave, there)();
-  const { verify } = verificationOf(simulator, there, { instanceId: "ee".repeat(20) });
-  expect(await faultOf(verify(proof))).toEqual({
+  const testChain = chain();
+  const proof: BootProof = await createTestProver(enclave, testChain)();
+  const { verify } = createTestVerification(simulator, testChain, { instanceId: "ee".repeat(20) });
+  expect(await catchFault(verify(proof))).toEqual({
     ...rejectedFor("instance id"),
     expected: "ee".repeat(20),
     actual: simulator.instanceIds[0],

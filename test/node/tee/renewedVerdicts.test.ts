@@ -4,10 +4,16 @@ import { bootKey } from "../../../node/src/consensus/state/ids.ts";
 import type { BootProof } from "../../../node/src/runtime/attestation.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
 import { createVerdicts } from "../../../node/src/tee/verdicts.ts";
-import { faultOf } from "../../support/faults.ts";
+import { catchFault } from "../../support/faults.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import { type Simulator, startSimulator } from "../../support/simulator.ts";
-import { admissionOf, chainOf, cluster, proverOf, verificationOf } from "./support.ts";
+import {
+  cluster,
+  createTestChain,
+  createTestProver,
+  createTestVerification,
+  permissiveAdmission,
+} from "./support.ts";
 
 let simulator: Simulator;
 let victim: Enclave;
@@ -20,41 +26,44 @@ beforeAll(async () => {
 });
 afterAll(() => simulator.stop());
 
-const chain = () => chainOf(10, admissionOf(simulator));
+const chain = () => createTestChain(10, permissiveAdmission(simulator));
 
 /** Genuine quotes, presented for a boot, wallet or cluster for which they do not vouch. */
-const borrowed: readonly (readonly [string, string, () => Promise<BootProof>])[] = [
+const misusedQuotes: readonly (readonly [string, string, () => Promise<BootProof>])[] = [
   [
     "another boot",
     "quote.reportDataMismatch",
     // Anybody can read this at the victim's GET /attestation. The attacker adds a key of its own.
-    async () => ({ ...(await proverOf(victim, chain())()), bootKey: bootKey("e1".repeat(32)) }),
+    async () => ({
+      ...(await createTestProver(victim, chain())()),
+      bootKey: bootKey("e1".repeat(32)),
+    }),
   ],
   [
     "another cluster",
     "quote.reportDataMismatch",
-    () => proverOf(victim, chain(), { ...cluster, contract: `0x${"c1".repeat(20)}` })(),
+    () => createTestProver(victim, chain(), { ...cluster, contract: `0x${"c1".repeat(20)}` })(),
   ],
   [
     "another wallet",
     "quote.walletMismatch",
     async () => {
-      const { signature } = await proverOf(stranger, chain())();
-      return { ...(await proverOf(victim, chain())()), signature };
+      const { signature } = await createTestProver(stranger, chain())();
+      return { ...(await createTestProver(victim, chain())()), signature };
     },
   ],
 ];
 
-test.each(borrowed)(
+test.each(misusedQuotes)(
   "a quote of %s stays refused when verdicts are renewed",
-  async (_, code, of) => {
-    const verification = verificationOf(simulator, chain(), victim);
+  async (_, code, createProof) => {
+    const verification = createTestVerification(simulator, chain(), victim);
     const verdicts = createVerdicts({ verification, count: () => undefined });
-    const proof = await of();
-    expect(await faultOf(verdicts.verify(proof))).toMatchObject({ code });
+    const proof = await createProof();
+    expect(await catchFault(verdicts.verify(proof))).toMatchObject({ code });
     // The key is "in use", because a pending record of the contract names it, by `register` or `reregister`.
     await verdicts.renew(() => true);
-    expect(await faultOf(verdicts.verify(proof))).toMatchObject({ code });
-    expect(await faultOf(verification.reverify(proof))).toMatchObject({ code });
+    expect(await catchFault(verdicts.verify(proof))).toMatchObject({ code });
+    expect(await catchFault(verification.reverify(proof))).toMatchObject({ code });
   },
 );

@@ -11,17 +11,17 @@ import { parseQuote } from "../../../node/src/tee/quote/quote.ts";
 import { signP256 } from "../../../simulator/src/keys/p256.ts";
 import { issueCertificate } from "../../../simulator/src/pki/issue.ts";
 import { authorities } from "../../../simulator/src/pki/party.ts";
-import { faultOf } from "../../support/faults.ts";
+import { catchFault } from "../../support/faults.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { patience, patienceMs } from "../../support/patience.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import { listenLocally } from "../../support/servers.ts";
-import { type Change, hierarchy, model, quoteOf, startPccs } from "./development.ts";
+import { createRawQuote, createTestPki, model, type PccsTamper, startPccs } from "./development.ts";
 
 const hourMs = 3_600_000;
-const pki = await hierarchy();
+const pki = await createTestPki();
 
-function storeAt(pccsUrl: string, clockMs = () => 0) {
+function createTestStore(pccsUrl: string, clockMs = () => 0) {
   return createCollateralStore({
     pccsUrl,
     root: readRoot(pki.root.der),
@@ -35,37 +35,43 @@ function storeAt(pccsUrl: string, clockMs = () => 0) {
 }
 
 /** In the order of `verifyBoot`: first the store, then the quote. */
-async function judgeBy(change: Change): Promise<unknown> {
+async function verifyWithTamper(change: PccsTamper): Promise<unknown> {
   const { url } = await startPccs(pki, change);
-  const bytes = quoteOf(pki);
+  const bytes = createRawQuote(pki);
   const pck = readPck(parseQuote(bytes));
   const quote = Buffer.from(bytes).toString("hex");
-  const judging = storeAt(url)
+  const verifying = createTestStore(url)
     .usable(pck, Date.now())
     .then((usable) => verifyChainOfTrust({ ...usable, quote, root: pki.root.pem }));
-  return await faultOf(judging);
+  return await catchFault(verifying);
 }
 
 test("a revoked platform is not cleared by another authority's revocation list", async () => {
-  const revoked = (query: URLSearchParams): Change => {
-    return (question, answer) => {
-      const isList = question.query.has("ca");
-      return answer({ ...question, ...(isList ? { query } : {}), faults: ["pck-revoked"] });
+  const revoked = (query: URLSearchParams): PccsTamper => {
+    return (collateralRequest, forward) => {
+      const isList = collateralRequest.query.has("ca");
+      return forward({
+        ...collateralRequest,
+        ...(isList ? { query } : {}),
+        faults: ["pck-revoked"],
+      });
     };
   };
-  const listOf = (ca: string) => new URLSearchParams({ ca, encoding: "der" });
-  expect(await judgeBy(revoked(listOf("platform")))).toMatchObject({ code: "quote.rejected" });
-  expect(await judgeBy(revoked(listOf("processor")))).toEqual({
+  const crlQuery = (ca: string) => new URLSearchParams({ ca, encoding: "der" });
+  expect(await verifyWithTamper(revoked(crlQuery("platform")))).toMatchObject({
+    code: "quote.rejected",
+  });
+  expect(await verifyWithTamper(revoked(crlQuery("processor")))).toEqual({
     code: "quote.unverifiable",
     reason: expect.stringContaining("for 00de57ac0000-processor, not 00de57ac0000-platform"),
   });
 });
 
 /** Genuine TCB info with these fields. Intel signs one for each model. */
-function tcbInfoWith(fields: object): Change {
-  return async (question, answer) => {
-    const reply = await answer(question);
-    if (!question.path.endsWith("/tcb")) return reply;
+function tcbInfoWith(fields: object): PccsTamper {
+  return async (collateralRequest, forward) => {
+    const reply = await forward(collateralRequest);
+    if (!collateralRequest.path.endsWith("/tcb")) return reply;
     const { tcbInfo } = JSON.parse(String(reply.body)) as { tcbInfo: object };
     const document = JSON.stringify({ ...tcbInfo, ...fields });
     const signature = signP256(Buffer.from(document), pki.authorities.tcbSigner.secret);
@@ -78,25 +84,28 @@ test.each([
   ["model", { fmspc: "00806F050000" }],
   ["provisioning enclave", { pceId: "0001" }],
 ])("TCB info of another %s makes a good quote unverifiable, not refused", async (_, fields) => {
-  expect(await judgeBy(tcbInfoWith({}))).toBe("accepted");
-  expect(await judgeBy(tcbInfoWith(fields))).toMatchObject({ code: "quote.unverifiable" });
+  expect(await verifyWithTamper(tcbInfoWith({}))).toBe("accepted");
+  expect(await verifyWithTamper(tcbInfoWith(fields))).toMatchObject({ code: "quote.unverifiable" });
 });
 
 test("a stale part of the collateral does not replace a newer one, and does not block other parts", async () => {
   const clock = { ms: 0 };
   const now = { identity: new Date(), others: new Date() };
-  const { state, url } = await startPccs(pki, (question, answer) =>
-    answer({
-      ...question,
-      now: question.path.endsWith("/qe/identity") ? now.identity : now.others,
+  const { state, url } = await startPccs(pki, (collateralRequest, forward) =>
+    forward({
+      ...collateralRequest,
+      now: collateralRequest.path.endsWith("/qe/identity") ? now.identity : now.others,
     }),
   );
-  const store = storeAt(url, () => clock.ms);
+  const store = createTestStore(url, () => clock.ms);
   const issued = async () => {
     const { collateral } = await store.usable(model, Date.now());
-    const dateOf = (text: string) =>
+    const parseIssueDate = (text: string) =>
       Date.parse((JSON.parse(text) as { issueDate: string }).issueDate);
-    return { identity: dateOf(collateral.qeIdentity), tcb: dateOf(collateral.tcbInfo) };
+    return {
+      identity: parseIssueDate(collateral.qeIdentity),
+      tcb: parseIssueDate(collateral.tcbInfo),
+    };
   };
   const first = await issued();
   now.identity = new Date(Date.now() - 20 * 24 * hourMs);
@@ -109,31 +118,31 @@ test("a stale part of the collateral does not replace a newer one, and does not 
 });
 
 test("only the configured root can name another URL for its revocation list", async () => {
-  const asked: string[] = [];
+  const requestedPaths: string[] = [];
   const inside = createServer((request, response) => {
-    asked.push(request.url ?? "");
+    requestedPaths.push(request.url ?? "");
     response.end("00");
   });
   const port = await listenLocally(inside);
 
-  const named = await rootNaming(`http://127.0.0.1:${port}/admin/shutdown?now`);
-  const { url } = await startPccs(pki, async (question, answer) => {
-    const reply = await answer(question);
-    if (question.path.endsWith("/rootcacrl")) return { ...reply, status: 404 };
-    if (!question.path.endsWith("/qe/identity")) return reply;
+  const named = await createRootWithCrlUrl(`http://127.0.0.1:${port}/admin/shutdown?now`);
+  const { url } = await startPccs(pki, async (collateralRequest, forward) => {
+    const reply = await forward(collateralRequest);
+    if (collateralRequest.path.endsWith("/rootcacrl")) return { ...reply, status: 404 };
+    if (!collateralRequest.path.endsWith("/qe/identity")) return reply;
     const headers = { "SGX-Enclave-Identity-Issuer-Chain": encodeURIComponent(named.pem) };
     return { ...reply, headers };
   });
   const root = readRoot(pki.root.der);
   const options = { url, timeoutMs: patienceMs };
   await expect(fetchCollateral(model, { ...options, root })).rejects.toThrow("names no list");
-  expect(asked).toEqual([]);
+  expect(requestedPaths).toEqual([]);
   await fetchCollateral(model, { ...options, root: readRoot(named.der) });
-  expect(asked).toEqual(["/admin/shutdown?now"]);
+  expect(requestedPaths).toEqual(["/admin/shutdown?now"]);
 });
 
 /** A root that nobody has configured, with the URL of its revocation list. */
-async function rootNaming(url: string) {
+async function createRootWithCrlUrl(url: string) {
   const wrap = (tag: number, content: Buffer) =>
     Buffer.concat([Buffer.of(tag, content.length), content]);
   const points = wrap(0x30, wrap(0x30, wrap(0xa0, wrap(0xa0, wrap(0x86, Buffer.from(url))))));

@@ -15,12 +15,12 @@ import { goodEvidence } from "./evidence.ts";
 const appraisal = { tcbStatus: "UpToDate" } as Appraisal;
 const refusal = rejected("compose hash", { expected: "a listed one", actual: "c5" });
 
-function keyOf(number: number): BootKey {
+function testBootKey(number: number): BootKey {
   return bootKey(number.toString(16).padStart(64, "0"));
 }
-function proofOf(number: number, wallet = "aa"): BootProof {
+function testProof(number: number, wallet = "aa"): BootProof {
   const id = memberId(`0x${wallet.repeat(20)}`);
-  return { ...goodEvidence.proof, wallet: id, bootKey: keyOf(number) };
+  return { ...goodEvidence.proof, wallet: id, bootKey: testBootKey(number) };
 }
 
 function setUp() {
@@ -39,25 +39,25 @@ const refused = (proof: Promise<unknown>) => expect(proof).rejects;
 
 test("a boot that was verified is not verified again, whatever proof it brings now", async () => {
   const { verdicts, verify } = setUp();
-  await verdicts.verify(proofOf(1));
-  const again = await verdicts.verify({ ...proofOf(1), blockNumber: "8" });
+  await verdicts.verify(testProof(1));
+  const again = await verdicts.verify({ ...testProof(1), blockNumber: "8" });
   expect(again).toBe(appraisal);
   expect(verify).toHaveBeenCalledTimes(1);
-  expect(verdicts.of(keyOf(1))).toMatchObject({ kind: "verified", appraisal, atMs: 0 });
+  expect(verdicts.of(testBootKey(1))).toMatchObject({ kind: "verified", appraisal, atMs: 0 });
 });
 
 test("a verdict for one wallet does not apply to another with the same boot key", async () => {
   const { verdicts, verify } = setUp();
-  await verdicts.verify(proofOf(1));
+  await verdicts.verify(testProof(1));
   verify.mockRejectedValueOnce(refusal);
-  await refused(verdicts.verify(proofOf(1, "bb"))).toThrow("compose hash");
+  await refused(verdicts.verify(testProof(1, "bb"))).toThrow("compose hash");
 });
 
 test("concurrent verifications of one proof share the result", async () => {
   const { verdicts, verify } = setUp();
   const { promise, resolve } = Promise.withResolvers<Appraisal>();
   verify.mockReturnValueOnce(promise);
-  const both = [verdicts.verify(proofOf(1)), verdicts.verify(proofOf(1))];
+  const both = [verdicts.verify(testProof(1)), verdicts.verify(testProof(1))];
   resolve(appraisal);
   expect(await Promise.all(both)).toEqual([appraisal, appraisal]);
   expect(verify).toHaveBeenCalledTimes(1);
@@ -66,15 +66,15 @@ test("concurrent verifications of one proof share the result", async () => {
 test("a rejection is cached, and the boot is verified again after a while", async () => {
   const { verdicts, verify, clock } = setUp();
   verify.mockRejectedValueOnce(refusal);
-  await refused(verdicts.verify(proofOf(1))).toThrow("compose hash");
-  expect(verdicts.refused()).toEqual([keyOf(1)]);
-  expect(verdicts.of(keyOf(1))).toMatchObject({ kind: "refused", fault: refusal.fault });
+  await refused(verdicts.verify(testProof(1))).toThrow("compose hash");
+  expect(verdicts.refused()).toEqual([testBootKey(1)]);
+  expect(verdicts.of(testBootKey(1))).toMatchObject({ kind: "refused", fault: refusal.fault });
 
   clock.ms = 4_999;
-  await refused(verdicts.verify(proofOf(1))).toThrow("compose hash");
+  await refused(verdicts.verify(testProof(1))).toThrow("compose hash");
   expect(verify).toHaveBeenCalledTimes(1);
   clock.ms = 5_000;
-  expect(await verdicts.verify(proofOf(1))).toBe(appraisal);
+  expect(await verdicts.verify(testProof(1))).toBe(appraisal);
   expect(verdicts.refused()).toEqual([]);
 });
 
@@ -92,10 +92,10 @@ test.each([
   async (code, error) => {
     const { verdicts, verify, counted } = setUp();
     verify.mockRejectedValueOnce(error);
-    await refused(verdicts.verify(proofOf(1))).toBe(error);
-    expect(verdicts.of(keyOf(1))).toBeNull();
+    await refused(verdicts.verify(testProof(1))).toBe(error);
+    expect(verdicts.of(testBootKey(1))).toBeNull();
     expect(counted).toEqual([["attestation_refused_total", { check: code }]]);
-    expect(await verdicts.verify(proofOf(1))).toBe(appraisal);
+    expect(await verdicts.verify(testProof(1))).toBe(appraisal);
   },
 );
 
@@ -113,61 +113,61 @@ test.each([
 ])("an impostor that fails with %s leaves no verdict, and displaces none", async (_, fault) => {
   const { verdicts, verify } = setUp();
   verify.mockRejectedValueOnce(refusal);
-  await refused(verdicts.verify(proofOf(9_999))).toThrow("compose hash");
+  await refused(verdicts.verify(testProof(9_999))).toThrow("compose hash");
   verify.mockRejectedValue(fault);
   for (let stranger = 0; stranger < 20; stranger += 1) {
-    await refused(verdicts.verify(proofOf(stranger))).toBe(fault);
+    await refused(verdicts.verify(testProof(stranger))).toBe(fault);
   }
   // Each boot in this list is logged, and may cost the member its seat.
-  expect(verdicts.refused()).toEqual([keyOf(9_999)]);
+  expect(verdicts.refused()).toEqual([testBootKey(9_999)]);
 });
 
 test("refusals are counted by the check that failed", async () => {
   const { verdicts, verify, counted } = setUp();
   verify.mockRejectedValueOnce(refusal);
-  await refused(verdicts.verify(proofOf(1))).toThrow();
+  await refused(verdicts.verify(testProof(1))).toThrow();
   expect(counted).toEqual([["attestation_refused_total", { check: "compose hash" }]]);
 });
 
 test("a renewal verifies the kept boots by the current rules, and forgets the rest", async () => {
   const { verdicts, reverify, clock } = setUp();
-  for (const number of [1, 2, 3]) await verdicts.verify(proofOf(number));
+  for (const number of [1, 2, 3]) await verdicts.verify(testProof(number));
   clock.ms = 60_000;
   reverify.mockImplementation(async ({ bootKey: key }) => {
-    if (key === keyOf(2)) throw refusal;
+    if (key === testBootKey(2)) throw refusal;
     return appraisal;
   });
-  await verdicts.renew((key) => key !== keyOf(3));
-  expect(verdicts.of(keyOf(1))).toMatchObject({ kind: "verified", atMs: 60_000 });
-  expect(verdicts.refused()).toEqual([keyOf(2)]);
-  expect(verdicts.of(keyOf(3))).toBeNull();
+  await verdicts.renew((key) => key !== testBootKey(3));
+  expect(verdicts.of(testBootKey(1))).toMatchObject({ kind: "verified", atMs: 60_000 });
+  expect(verdicts.refused()).toEqual([testBootKey(2)]);
+  expect(verdicts.of(testBootKey(3))).toBeNull();
 });
 
 test("a renewal that cannot verify a boot leaves its verdict unchanged", async () => {
   const { verdicts, reverify, clock } = setUp();
-  await verdicts.verify(proofOf(1));
+  await verdicts.verify(testProof(1));
   clock.ms = 60_000;
   reverify.mockRejectedValue(unverifiable("the PCCS is away"));
   await verdicts.renew(() => true);
-  expect(verdicts.of(keyOf(1))).toMatchObject({ kind: "verified", atMs: 0 });
+  expect(verdicts.of(testBootKey(1))).toMatchObject({ kind: "verified", atMs: 0 });
 });
 
 test("a renewal can reverse a refusal", async () => {
   const { verdicts, verify } = setUp();
   verify.mockRejectedValueOnce(refusal);
-  await refused(verdicts.verify(proofOf(1))).toThrow();
+  await refused(verdicts.verify(testProof(1))).toThrow();
   await verdicts.renew(() => true);
   expect(verdicts.refused()).toEqual([]);
 });
 
 test("a host's clones displace one another, but not other members' verdicts or pinned ones", async () => {
   const { verdicts } = setUp();
-  await verdicts.verify(proofOf(1, "bb"));
-  await verdicts.verify(proofOf(2));
+  await verdicts.verify(testProof(1, "bb"));
+  await verdicts.verify(testProof(2));
   await verdicts.renew(() => true);
-  await verdicts.verify(proofOf(3, "bb"));
-  for (let clone = 100; clone < 200; clone += 1) await verdicts.verify(proofOf(clone));
-  const known = (number: number) => verdicts.of(keyOf(number)) !== null;
+  await verdicts.verify(testProof(3, "bb"));
+  for (let clone = 100; clone < 200; clone += 1) await verdicts.verify(testProof(clone));
+  const known = (number: number) => verdicts.of(testBootKey(number)) !== null;
   expect([1, 2, 3].map(known)).toEqual([true, true, true]);
   expect([100, 191, 192, 199].map(known)).toEqual([false, false, true, true]);
 });

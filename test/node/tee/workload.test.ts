@@ -4,16 +4,22 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { VerifyWorkload, WorkloadProof } from "../../../node/src/runtime/attestation.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
 import { proveWorkload, workloadReportData } from "../../../node/src/tee/workload.ts";
-import { faultOf } from "../../support/faults.ts";
+import { catchFault } from "../../support/faults.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import { type Simulator, startSimulator } from "../../support/simulator.ts";
-import { admissionOf, chainOf, cluster, proverOf, verificationOf } from "./support.ts";
+import {
+  cluster,
+  createTestChain,
+  createTestProver,
+  createTestVerification,
+  permissiveAdmission,
+} from "./support.ts";
 
 let simulator: Simulator;
 let enclave: Enclave;
 let proof: WorkloadProof;
 let user: string;
-const statement = { publicKey: keyOf(), nonce: "17".repeat(32) };
+const statement = { publicKey: generatePublicKey(), nonce: "17".repeat(32) };
 
 beforeAll(async () => {
   simulator = await startSimulator({ instances: 2, pccs: true });
@@ -23,16 +29,16 @@ beforeAll(async () => {
 });
 afterAll(() => simulator.stop());
 
-function keyOf(): string {
+function generatePublicKey(): string {
   const { publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   return publicKey.export({ type: "spki", format: "der" }).toString("hex");
 }
 
 /** The contract lists neither the workload's app nor its code, as is usual. */
-function verifier(change: Partial<ReturnType<typeof admissionOf>> = {}): VerifyWorkload {
+function verifier(change: Partial<ReturnType<typeof permissiveAdmission>> = {}): VerifyWorkload {
   const members = { appId: "ab".repeat(20), composeHashAllowed: false };
-  const chain = chainOf(10, { ...admissionOf(simulator), ...members, ...change });
-  return verificationOf(simulator, chain, enclave).verifyWorkload;
+  const chain = createTestChain(10, { ...permissiveAdmission(simulator), ...members, ...change });
+  return createTestVerification(simulator, chain, enclave).verifyWorkload;
 }
 const isUser = async (name: string) => name === user;
 
@@ -43,19 +49,22 @@ test("a quote binds its key to the user for its app and compose hash", async () 
 
 test("a genuine quote is refused for another key, nonce or cluster", async () => {
   const verify = verifier();
-  const forged = [{ publicKey: keyOf() }, { nonce: "18".repeat(32) }];
+  const forged = [{ publicKey: generatePublicKey() }, { nonce: "18".repeat(32) }];
   for (const change of forged) {
-    const fault = await faultOf(verify({ ...proof, ...change }, isUser));
+    const fault = await catchFault(verify({ ...proof, ...change }, isUser));
     expect(fault).toMatchObject({ code: "quote.rejected", check: "report data" });
   }
   const elsewhere = { ...cluster, contract: `0x${"c1".repeat(20)}` };
   const foreign = await proveWorkload(simulator.sockets[0], elsewhere, statement);
-  expect(await faultOf(verify(foreign, isUser))).toMatchObject({ check: "report data" });
+  expect(await catchFault(verify(foreign, isUser))).toMatchObject({ check: "report data" });
 });
 
 test("a member's quote is refused as a workload's, even with the caller's nonce", async () => {
-  const { quote, eventLog } = await proverOf(enclave, chainOf(10, admissionOf(simulator)))();
-  const fault = await faultOf(verifier()({ ...proof, quote, eventLog }, isUser));
+  const { quote, eventLog } = await createTestProver(
+    enclave,
+    createTestChain(10, permissiveAdmission(simulator)),
+  )();
+  const fault = await catchFault(verifier()({ ...proof, quote, eventLog }, isUser));
   expect(fault).toMatchObject({ check: "report data" });
 });
 
@@ -65,16 +74,16 @@ test("a machine without a dstack key of the app is refused, whatever it claims",
   const other = await proveWorkload(simulator.sockets[1], cluster, statement);
   // The key of another machine, and then a member's, which has another purpose.
   const { keyProof, signature } = other;
-  const byOther = await faultOf(verify({ ...proof, keyProof, signature }, isUser));
+  const byOther = await catchFault(verify({ ...proof, keyProof, signature }, isUser));
   expect(byOther).toMatchObject({ check: "app key" });
   const signed = `0x${Buffer.from(enclave.wallet.sign(reportData)).toString("hex")}`;
   const byMember = { ...proof, keyProof: enclave.keyProof, signature: signed };
-  expect(await faultOf(verify(byMember, isUser))).toMatchObject({ check: "derived key" });
+  expect(await catchFault(verify(byMember, isUser))).toMatchObject({ check: "derived key" });
 });
 
 test("an unknown user is refused before the expensive checks", async () => {
   const unreachable = { ...proof, keyProof: enclave.keyProof };
-  const fault = await faultOf(verifier()(unreachable, async () => false));
+  const fault = await catchFault(verifier()(unreachable, async () => false));
   expect(fault).toMatchObject({
     check: "app and compose hash",
     actual: user,
@@ -83,15 +92,15 @@ test("an unknown user is refused before the expensive checks", async () => {
 });
 
 test("workloads must run on devices and images that are allowed for members", async () => {
-  const fault = await faultOf(verifier({ deviceAllowed: false })(proof, isUser));
+  const fault = await catchFault(verifier({ deviceAllowed: false })(proof, isUser));
   expect(fault).toMatchObject({ check: "device" });
   const images = { osImagesRestricted: true, osImageAllowed: false };
-  expect(await faultOf(verifier(images)(proof, isUser))).toMatchObject({ check: "OS image" });
+  expect(await catchFault(verifier(images)(proof, isUser))).toMatchObject({ check: "OS image" });
 });
 
 test("a malformed proof is refused with quote.malformed", async () => {
   for (const sent of [{}, null, { ...proof, publicKey: "x" }, { ...proof, quote: "04" }]) {
-    const fault = await faultOf(verifier()(sent, isUser));
+    const fault = await catchFault(verifier()(sent, isUser));
     expect(fault).toMatchObject({ code: "quote.malformed" });
   }
 });
@@ -102,9 +111,9 @@ test("the user members/app must run code that the contract allows for members", 
   const allowing = (composeHashAllowed: boolean) =>
     verifier({ appId: simulator.appId, composeHashAllowed });
   await expect(allowing(true)(own, isOwn)).resolves.toMatchObject({ user: "members/app" });
-  expect(await faultOf(allowing(false)(own, isOwn))).toMatchObject({ check: "compose hash" });
-  const ofAnotherApp = verifier({ composeHashAllowed: true });
-  expect(await faultOf(ofAnotherApp(own, isOwn))).toMatchObject({ check: "app id" });
+  expect(await catchFault(allowing(false)(own, isOwn))).toMatchObject({ check: "compose hash" });
+  const otherAppVerifier = verifier({ composeHashAllowed: true });
+  expect(await catchFault(otherAppVerifier(own, isOwn))).toMatchObject({ check: "app id" });
   const asRoot = allowing(true)({ ...proof, user: "root" }, async () => true);
-  expect(await faultOf(asRoot)).toMatchObject({ code: "quote.malformed" });
+  expect(await catchFault(asRoot)).toMatchObject({ code: "quote.malformed" });
 });

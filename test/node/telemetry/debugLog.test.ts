@@ -7,11 +7,11 @@ import { fixture } from "../http/fixture.ts";
 test("debug lines cover each call and command, and contain no key, value or token", async () => {
   const lines: string[] = [];
   const log = createLogger({ level: "debug", destination: { write: (line) => lines.push(line) } });
-  const parts = fixture();
+  const appOptions = fixture();
   const http = await startHttp({
-    ...parts,
-    service: withCallLogging(parts.service, log),
-    count: withCountLogging(parts.count, log),
+    ...appOptions,
+    service: withCallLogging(appOptions.service, log),
+    count: withCountLogging(appOptions.count, log),
     log,
     logsRequests: true,
     host: "127.0.0.1",
@@ -20,16 +20,16 @@ test("debug lines cover each call and command, and contain no key, value or toke
     drainMs: 0,
   });
   onTestFinished(http.close);
-  const ask = (path: string, init?: RequestInit) =>
+  const sendRequest = (path: string, init?: RequestInit) =>
     fetch(`http://127.0.0.1:${http.port}${path}`, init);
   const encoded = btoa("hidden");
-  await ask("/v3/kv/put", {
+  await sendRequest("/v3/kv/put", {
     method: "POST",
     body: JSON.stringify({ key: encoded, value: encoded }),
   });
-  await ask("/increment", { method: "POST", headers: { "x-request-id": "mine" } });
-  await ask("/flags/hidden?hidden=hidden", { headers: { authorization: "hidden" } });
-  await ask("/hidden");
+  await sendRequest("/increment", { method: "POST", headers: { "x-request-id": "mine" } });
+  await sendRequest("/flags/hidden?hidden=hidden", { headers: { authorization: "hidden" } });
+  await sendRequest("/hidden");
   await expect.poll(() => lines.filter((line) => line.includes("a request was")).length).toBe(4);
   expect(lines.map((line) => JSON.parse(line))).toEqual(
     expect.arrayContaining([

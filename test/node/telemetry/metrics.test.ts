@@ -7,7 +7,7 @@ import {
 } from "../../../node/src/runtime/report/metrics.ts";
 import { createMetrics } from "../../../node/src/telemetry/metrics.ts";
 
-const linesOf = (metrics: ReturnType<typeof createMetrics>, name: string) =>
+const metricLines = (metrics: ReturnType<typeof createMetrics>, name: string) =>
   metrics
     .render()
     .split("\n")
@@ -17,21 +17,21 @@ test("a gauge is read at each scrape and left out while it has no value", () => 
   const metrics = createMetrics();
   let term: number | null = 3;
   metrics.gauge("term", () => term);
-  expect(linesOf(metrics, "dstack_cluster_term")).toEqual(["dstack_cluster_term 3"]);
+  expect(metricLines(metrics, "dstack_cluster_term")).toEqual(["dstack_cluster_term 3"]);
   term = null;
-  expect(linesOf(metrics, "dstack_cluster_term")).toEqual([]);
+  expect(metricLines(metrics, "dstack_cluster_term")).toEqual([]);
   term = 4;
-  expect(linesOf(metrics, "dstack_cluster_term")).toEqual(["dstack_cluster_term 4"]);
+  expect(metricLines(metrics, "dstack_cluster_term")).toEqual(["dstack_cluster_term 4"]);
 });
 
 test("process metrics report memory, CPU time, open files and load", () => {
   const metrics = createMetrics();
-  const readingOf = (name: string) => Number(linesOf(metrics, `${name} `)[0]?.split(" ")[1]);
-  expect(readingOf("process_resident_memory_bytes")).toBeGreaterThan(1e7);
-  expect(readingOf("dstack_cluster_heap_used_bytes")).toBeGreaterThan(1e6);
-  expect(readingOf("process_cpu_seconds_total")).toBeGreaterThan(0);
-  expect(readingOf("process_start_time_seconds")).toBeGreaterThan(1.7e9);
-  const busy = readingOf("dstack_cluster_event_loop_busy_ratio");
+  const readMetric = (name: string) => Number(metricLines(metrics, `${name} `)[0]?.split(" ")[1]);
+  expect(readMetric("process_resident_memory_bytes")).toBeGreaterThan(1e7);
+  expect(readMetric("dstack_cluster_heap_used_bytes")).toBeGreaterThan(1e6);
+  expect(readMetric("process_cpu_seconds_total")).toBeGreaterThan(0);
+  expect(readMetric("process_start_time_seconds")).toBeGreaterThan(1.7e9);
+  const busy = readMetric("dstack_cluster_event_loop_busy_ratio");
   expect(busy).toBeGreaterThanOrEqual(0);
   expect(busy).toBeLessThanOrEqual(1);
 });
@@ -40,8 +40,8 @@ test("two nodes in one process have separate counters", () => {
   const [one, other] = [createMetrics(), createMetrics()];
   one.count("journal_damaged_total");
   const name = "dstack_cluster_journal_damaged_total";
-  expect(linesOf(one, name)).toEqual([`${name} 1`]);
-  expect(linesOf(other, name)).toEqual([`${name} 0`]);
+  expect(metricLines(one, name)).toEqual([`${name} 1`]);
+  expect(metricLines(other, name)).toEqual([`${name} 0`]);
 });
 
 test("each set of labels has its own series, whatever characters it contains", () => {
@@ -49,7 +49,7 @@ test("each set of labels has its own series, whatever characters it contains", (
   metrics.count("http_requests_total", { path: "/a", status: "200" });
   metrics.count("http_requests_total", { status: "200", path: "/a" }, 4);
   metrics.count("http_requests_total", { path: '"\\\n', status: "200" });
-  expect(linesOf(metrics, "dstack_cluster_http_requests_total")).toEqual([
+  expect(metricLines(metrics, "dstack_cluster_http_requests_total")).toEqual([
     'dstack_cluster_http_requests_total{path="/a",status="200"} 5',
     'dstack_cluster_http_requests_total{path="\\"\\\\\\n",status="200"} 1',
   ]);
@@ -59,7 +59,7 @@ test("histogram buckets are cumulative", () => {
   const metrics = createMetrics();
   const name = "etcd_network_peer_round_trip_time_seconds";
   for (const seconds of [0.0001, 0.00015, 9]) metrics.observe(name, seconds, { To: "7" });
-  const lines = linesOf(metrics, name);
+  const lines = metricLines(metrics, name);
   expect(lines.slice(0, 3)).toEqual([
     `${name}_bucket{To="7",le="0.0001"} 1`,
     `${name}_bucket{To="7",le="0.0002"} 2`,

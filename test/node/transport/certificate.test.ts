@@ -14,8 +14,8 @@ async function serve(host: string): Promise<{ server: Server; certificate: strin
   return { server, certificate };
 }
 
-/** What a client reports that trusts this certificate and expects to reach `host`. */
-async function verdictOn(server: Server, ca: string, host: string): Promise<string> {
+/** The result of a handshake by a client that trusts this certificate and expects to reach `host`. */
+async function tryHandshake(server: Server, ca: string, host: string): Promise<string> {
   const port = portOf(server);
   const servername = isIP(host) ? "" : host;
   return new Promise((resolve) => {
@@ -28,13 +28,13 @@ async function verdictOn(server: Server, ca: string, host: string): Promise<stri
 
 test("a trusted certificate is valid only for the host that it was created for", async () => {
   const named = await serve("node.example");
-  expect(await verdictOn(named.server, named.certificate, "node.example")).toBe("trusted");
-  expect(await verdictOn(named.server, named.certificate, "other.example")).toBe(
+  expect(await tryHandshake(named.server, named.certificate, "node.example")).toBe("trusted");
+  expect(await tryHandshake(named.server, named.certificate, "other.example")).toBe(
     "ERR_TLS_CERT_ALTNAME_INVALID",
   );
   const addressed = await serve("127.0.0.1");
-  expect(await verdictOn(addressed.server, addressed.certificate, "127.0.0.1")).toBe("trusted");
-  expect(await verdictOn(named.server, addressed.certificate, "node.example")).toBe(
+  expect(await tryHandshake(addressed.server, addressed.certificate, "127.0.0.1")).toBe("trusted");
+  expect(await tryHandshake(named.server, addressed.certificate, "node.example")).toBe(
     "DEPTH_ZERO_SELF_SIGNED_CERT",
   );
 });
@@ -43,7 +43,7 @@ test("a client may trust the certificates of all members at once", async () => {
   const members = [await serve("127.0.0.1"), await serve("127.0.0.1"), await serve("127.0.0.1")];
   const all = members.map(({ certificate }) => certificate).join("");
   for (const { server } of members) {
-    expect(await verdictOn(server, all, "127.0.0.1")).toBe("trusted");
+    expect(await tryHandshake(server, all, "127.0.0.1")).toBe("trusted");
   }
 });
 

@@ -11,14 +11,14 @@ import { origin } from "../../../node/src/consensus/state/log.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { holdTimeouts } from "../../support/timeouts.ts";
-import { startPuppet } from "./stranger.ts";
-import { alice, bob, digest, eventually, introduce, startPeer } from "./support.ts";
+import { startFakePeer } from "./stranger.ts";
+import { alice, bob, connectPeers, digest, eventually, startPeer } from "./support.ts";
 
 const confidence = (of: number): Message => ({ kind: "confidence", mandate: mandate(of) });
 
 test("a frame of nearly two megabytes arrives whole", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   const payload = Buffer.alloc(2_000_000, 5);
   const draft = { index: 1, term: term(1), timeMs: 1 };
   const entry = makeEntry(draft, { kind: "command", payload }, noHash, digest);
@@ -44,7 +44,7 @@ test("a message too large for a frame is dropped, and the channel stays open", a
     await startPeer(alice, { limits: { frameBytesMax: 3_000 } }),
     await startPeer(bob),
   ];
-  await introduce(a, b);
+  await connectPeers(a, b);
   const payload = Buffer.alloc(6_000);
   await expect(a.peers.request(b.boot, { kind: "command", payload }, 1_000)).rejects.toMatchObject({
     fault: { code: "peer.unreachable" },
@@ -55,8 +55,8 @@ test("a message too large for a frame is dropped, and the channel stays open", a
 
 test("a peer that stops reading is disconnected after its buffer fills", async () => {
   const a = await startPeer(alice, { limits: { bufferBytesMax: 100_000, silenceMs: 200 } });
-  const deaf = await startPuppet(bob, (socket) => socket.pause());
-  a.peers.setRoster([deaf.address]);
+  const nonReading = await startFakePeer(bob, (socket) => socket.pause());
+  a.peers.setRoster([nonReading.address]);
   await eventually(() => a.connected.length === 1);
 
   const bytes = Buffer.alloc(50_000);
@@ -70,7 +70,7 @@ test("a peer that stops reading is disconnected after its buffer fills", async (
   };
   const offsets = { offset: 0, totalBytes: bytes.length };
   for (let sent = 0; sent < 10; sent += 1) {
-    a.peers.send(deaf.boot, {
+    a.peers.send(nonReading.boot, {
       kind: "snapshot-chunk",
       term: term(1),
       mandate: mandate(1),
@@ -89,7 +89,7 @@ test("a peer that stops reading is disconnected after its buffer fills", async (
 test("an event is emitted when a peer stops responding, and when it responds again", async () => {
   const a = await startPeer(alice, { limits: { silenceMs: 2_000 } });
   const { promise, resolve } = Promise.withResolvers<TLSSocket>();
-  const silent = await startPuppet(bob, resolve);
+  const silent = await startFakePeer(bob, resolve);
   a.peers.setRoster([silent.address]);
   const socket = await promise;
   await eventually(() => a.answering.length === 1);
@@ -104,7 +104,7 @@ test("an idle channel stays open beyond the silence and hello timeouts", async (
   // Silence is counted in sweeps, which a slow machine delays together with the pings.
   const limits = { silenceMs: 50, helloMs: patienceMs };
   const [a, b] = [await startPeer(alice, { limits }), await startPeer(bob, { limits })];
-  await introduce(a, b);
+  await connectPeers(a, b);
   vi.advanceTimersByTime(10 * limits.helloMs);
   await delay(12 * limits.silenceMs);
   expect([...a.disconnected, ...b.disconnected]).toEqual([]);

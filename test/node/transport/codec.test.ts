@@ -10,37 +10,37 @@ import { writeFrame } from "../../../node/src/transport/frame.ts";
 import { protocolVersion } from "../../../node/src/transport/header.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { messages, messagesByKind, requests, responses } from "./samples.ts";
-import { alice, cluster, digest, proofOf } from "./support.ts";
+import { alice, cluster, digest, makeProof } from "./support.ts";
 
 const decode = (bytes: Uint8Array) => decodeFrame(bytes.subarray(4), digest);
-const throughBytes = (frame: Frame) => decode(encodeFrame(frame));
+const roundTrip = (frame: Frame) => decode(encodeFrame(frame));
 const header = (fields: object, attachments: readonly Uint8Array[] = []) =>
   decode(writeFrame(JSON.stringify(fields), attachments));
 
 for (const [kind, ofKind] of Object.entries(messagesByKind)) {
   test(`a ${kind} message survives a round trip`, () => {
-    const journey = fc.property(ofKind, (message) => {
-      expect(throughBytes({ kind: "message", message })).toEqual({ kind: "message", message });
+    const property = fc.property(ofKind, (message) => {
+      expect(roundTrip({ kind: "message", message })).toEqual({ kind: "message", message });
     });
-    fc.assert(journey, { numRuns: 50 });
+    fc.assert(property, { numRuns: 50 });
   });
 }
 
 test("requests and responses survive a round trip", () => {
   fc.assert(
     fc.property(fc.nat(), requests, responses, (id, request, response) => {
-      const asked = { kind: "request", id, request } as const;
-      const answered = { kind: "response", id, response } as const;
-      expect(throughBytes(asked)).toEqual(asked);
-      expect(throughBytes(answered)).toEqual(answered);
+      const requestFrame = { kind: "request", id, request } as const;
+      const responseFrame = { kind: "response", id, response } as const;
+      expect(roundTrip(requestFrame)).toEqual(requestFrame);
+      expect(roundTrip(responseFrame)).toEqual(responseFrame);
     }),
   );
 });
 
 test("a hello survives a round trip", async () => {
-  const proof = proofOf(alice, await createBootIdentity());
+  const proof = makeProof(alice, await createBootIdentity());
   const hello = { kind: "hello", ...cluster, proof } as const;
-  expect(throughBytes(hello)).toEqual(hello);
+  expect(roundTrip(hello)).toEqual(hello);
 });
 
 test("arbitrary bytes decode to a frame or a rejection", () => {
@@ -96,7 +96,7 @@ test("entries are chained again from the preceding position", () => {
   const forged = { ...second, hash: noHash };
   const message: Append = { ...appendHeader, entries: [first, forged] };
 
-  expect(throughBytes({ kind: "message", message })).toEqual({
+  expect(roundTrip({ kind: "message", message })).toEqual({
     kind: "message",
     message: { ...message, entries: [first, second] },
   });
@@ -204,8 +204,8 @@ test("a snapshot chunk's tree must cover its entries, with a root for each set b
 test("a checkpoint signature message must have the exact format", () => {
   const checkpoint = { beginning: noHash, index: 7, logRoot: noHash, stateHash: noHash };
   const signature = `0x${"1b".repeat(65)}`;
-  const vouch = { kind: "checkpoint-signature", checkpoint, signature, wanting: true };
-  expect(header(vouch).kind).toBe("message");
+  const signatureMessage = { kind: "checkpoint-signature", checkpoint, signature, wanting: true };
+  expect(header(signatureMessage).kind).toBe("message");
   const wrong = [
     { signature: signature.slice(0, -2) },
     { signature: signature.slice(2) },
@@ -224,7 +224,7 @@ test("a checkpoint signature message must have the exact format", () => {
     { term: 1 },
   ];
   for (const change of wrong) {
-    expect(header({ ...vouch, ...change }), JSON.stringify(change)).toMatchObject({
+    expect(header({ ...signatureMessage, ...change }), JSON.stringify(change)).toMatchObject({
       reason: "garbage",
     });
   }
@@ -252,7 +252,7 @@ test("a membership with too many JSON values is rejected without parsing", () =>
 test("an unverified peer's proof with too many JSON values is rejected without parsing", async () => {
   const identity = await createBootIdentity();
   const withLog = (eventLog: string) => {
-    const proof = { ...proofOf(alice, identity), eventLog };
+    const proof = { ...makeProof(alice, identity), eventLog };
     return decodeFrame(encodeFrame({ kind: "hello", ...cluster, proof }).subarray(4), digest);
   };
   expect(withLog("{},".repeat(3_000)).kind).toBe("hello");

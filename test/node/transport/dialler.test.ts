@@ -12,7 +12,7 @@ const listening = `
 `;
 
 /** A stopped process whose queue of waiting connections is full. */
-async function startStandstill(): Promise<number> {
+async function startStoppedListener(): Promise<number> {
   const process = spawn(globalThis.process.execPath, ["--eval", listening]);
   const sockets: Socket[] = [];
   onTestFinished(() => {
@@ -38,7 +38,7 @@ async function startStandstill(): Promise<number> {
 test.runIf(process.platform === "linux")(
   "a dial that gets no connection times out and is retried",
   async () => {
-    const port = await startStandstill();
+    const port = await startStoppedListener();
     const a = await startPeer(alice, { limits: { connectMs: 50, helloMs: 600_000 } });
     a.peers.setRoster([{ member: bob, peerEndpoint: `127.0.0.1:${port}` }]);
     await eventually(() => a.lines.length > 0);

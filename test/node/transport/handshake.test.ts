@@ -6,8 +6,14 @@ import type { Appraisal } from "../../../node/src/runtime/attestation.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import { protocolVersion } from "../../../node/src/transport/header.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
-import { aliceKnowingBob, helloOf, knockAs, knockPlainly, nowhere } from "./stranger.ts";
-import { alice, appraisal, bob, carol, eventually, proofOf, startPeer } from "./support.ts";
+import {
+  connectAs,
+  connectTcp,
+  encodeHello,
+  startAliceWithBobListed,
+  unreachableAddress,
+} from "./stranger.ts";
+import { alice, appraisal, bob, carol, eventually, makeProof, startPeer } from "./support.ts";
 
 const confidence = encodeFrame({
   kind: "message",
@@ -15,9 +21,9 @@ const confidence = encodeFrame({
 });
 
 test("a member's boot is accepted, and its messages are delivered", async () => {
-  const { a, key } = await aliceKnowingBob();
-  const { socket, heard } = knockAs(a, key);
-  socket.write(helloOf(proofOf(bob, key)));
+  const { a, key } = await startAliceWithBobListed();
+  const { socket, heard } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(bob, key)));
   await eventually(() => heard().length > 0);
   socket.write(confidence);
 
@@ -26,9 +32,9 @@ test("a member's boot is accepted, and its messages are delivered", async () => 
 });
 
 test("a hello replayed under another key is refused", async () => {
-  const { a, key } = await aliceKnowingBob();
-  const thief = knockAs(a, await createBootIdentity());
-  thief.socket.write(helloOf(proofOf(bob, key)));
+  const { a, key } = await startAliceWithBobListed();
+  const thief = connectAs(a, await createBootIdentity());
+  thief.socket.write(encodeHello(makeProof(bob, key)));
 
   await thief.closed;
   expect(a.rejected("replay")).toBe(1);
@@ -36,20 +42,20 @@ test("a hello replayed under another key is refused", async () => {
 });
 
 test("a hello for another chain or another contract is refused", async () => {
-  const { a, key } = await aliceKnowingBob();
+  const { a, key } = await startAliceWithBobListed();
   const others = [{ chainId: 1 }, { contract: `0x${"00".repeat(20)}` }];
   for (const other of others) {
-    const { socket, closed } = knockAs(a, key);
-    socket.write(helloOf(proofOf(bob, key), other));
+    const { socket, closed } = connectAs(a, key);
+    socket.write(encodeHello(makeProof(bob, key), other));
     await closed;
   }
   expect(a.rejected("cluster")).toBe(2);
 });
 
 test("a node that is not on the roster is refused", async () => {
-  const { a, key } = await aliceKnowingBob();
-  const { socket, closed, heard } = knockAs(a, key);
-  socket.write(helloOf(proofOf(carol, key)));
+  const { a, key } = await startAliceWithBobListed();
+  const { socket, closed, heard } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(carol, key)));
 
   await closed;
   expect(a.rejected("not-a-member")).toBe(1);
@@ -58,36 +64,36 @@ test("a node that is not on the roster is refused", async () => {
 });
 
 test("a clone of this member is refused as a peer", async () => {
-  const { a, key } = await aliceKnowingBob();
-  a.peers.setRoster([a.address, nowhere(bob)]);
-  const { socket, closed } = knockAs(a, key);
-  socket.write(helloOf(proofOf(alice, key)));
+  const { a, key } = await startAliceWithBobListed();
+  a.peers.setRoster([a.address, unreachableAddress(bob)]);
+  const { socket, closed } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(alice, key)));
 
   await closed;
   expect(a.rejected("not-a-member")).toBe(1);
 });
 
 test("an invalid proof is refused, and verified again on the next connection", async () => {
-  const { a, key } = await aliceKnowingBob();
+  const { a, key } = await startAliceWithBobListed();
   a.verify.mockRejectedValueOnce(new Error("the measurement is not allowed"));
-  const first = knockAs(a, key);
-  first.socket.write(helloOf(proofOf(bob, key)));
+  const first = connectAs(a, key);
+  first.socket.write(encodeHello(makeProof(bob, key)));
   await first.closed;
   expect(a.rejected("proof")).toBe(1);
 
-  const second = knockAs(a, key);
-  second.socket.write(helloOf(proofOf(bob, key)));
+  const second = connectAs(a, key);
+  second.socket.write(encodeHello(makeProof(bob, key)));
   await eventually(() => second.heard().length > 0);
   expect(a.verify).toHaveBeenCalledTimes(2);
 });
 
 test("the log names the check of a refused proof, what was expected and what was found", async () => {
-  const { a, key } = await aliceKnowingBob();
+  const { a, key } = await startAliceWithBobListed();
   const found = { check: "compose hash", expected: "one that is allowed", actual: "c5" };
   const fault = { code: "quote.rejected", ...found };
   a.verify.mockRejectedValueOnce(new ClusterError(fault, "the quote's compose hash is c5"));
-  const { socket, closed } = knockAs(a, key);
-  socket.write(helloOf(proofOf(bob, key)));
+  const { socket, closed } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(bob, key)));
   await closed;
   const rejected = a.lines.find(({ sentence }) => sentence === "peer rejected");
   expect(rejected?.fields).toMatchObject({ address: "127.0.0.1", reason: "proof", fault });
@@ -95,22 +101,22 @@ test("the log names the check of a refused proof, what was expected and what was
 
 test("a verification that hangs times out and closes the connection", async () => {
   const verify = () => new Promise<never>(() => {});
-  const { a, key } = await aliceKnowingBob({ verify, limits: { verifyMs: 50 } });
-  const { socket, closed } = knockAs(a, key);
-  socket.write(helloOf(proofOf(bob, key)));
+  const { a, key } = await startAliceWithBobListed({ verify, limits: { verifyMs: 50 } });
+  const { socket, closed } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(bob, key)));
 
   await closed;
   expect(a.rejected("proof")).toBe(1);
 });
 
 test("a member that leaves the roster during its verification is refused", async () => {
-  const { a, key } = await aliceKnowingBob();
+  const { a, key } = await startAliceWithBobListed();
   a.verify.mockImplementation(async () => {
     a.peers.setRoster([]);
     return appraisal;
   });
-  const { socket, closed, heard } = knockAs(a, key);
-  socket.write(helloOf(proofOf(bob, key)));
+  const { socket, closed, heard } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(bob, key)));
 
   await closed;
   expect(a.verify).toHaveBeenCalledTimes(1);
@@ -121,18 +127,18 @@ test("a member that leaves the roster during its verification is refused", async
 test("a member that leaves the roster while this boot creates its own proof is refused", async () => {
   const { promise, resolve } = Promise.withResolvers<void>();
   const own = await createBootIdentity();
-  let asked = 0;
+  let proveCount = 0;
   const prove = () => {
-    asked += 1;
-    return promise.then(() => proofOf(alice, own));
+    proveCount += 1;
+    return promise.then(() => makeProof(alice, own));
   };
   const a = await startPeer(alice, { identity: own, prove });
-  a.peers.setRoster([nowhere(bob)]);
-  await eventually(() => asked === 1);
+  a.peers.setRoster([unreachableAddress(bob)]);
+  await eventually(() => proveCount === 1);
   const key = await createBootIdentity();
-  const { socket, closed, heard } = knockAs(a, key);
-  socket.write(helloOf(proofOf(bob, key)));
-  await eventually(() => asked === 2);
+  const { socket, closed, heard } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(bob, key)));
+  await eventually(() => proveCount === 2);
   a.peers.setRoster([]);
   resolve();
 
@@ -141,10 +147,10 @@ test("a member that leaves the roster while this boot creates its own proof is r
 });
 
 test("a first frame that is garbage or not a hello is refused", async () => {
-  const { a, key } = await aliceKnowingBob();
+  const { a, key } = await startAliceWithBobListed();
   const wrong = [Buffer.of(0, 0, 0, 3, 9, 9, 9), confidence];
   for (const bytes of wrong) {
-    const { socket, closed } = knockAs(a, key);
+    const { socket, closed } = connectAs(a, key);
     socket.write(bytes);
     await closed;
   }
@@ -153,9 +159,9 @@ test("a first frame that is garbage or not a hello is refused", async () => {
 });
 
 test("a hello of another protocol version is refused as such", async () => {
-  const { a, key } = await aliceKnowingBob();
-  const { socket, closed } = knockAs(a, key);
-  const hello = Buffer.from(helloOf(proofOf(bob, key)));
+  const { a, key } = await startAliceWithBobListed();
+  const { socket, closed } = connectAs(a, key);
+  const hello = Buffer.from(encodeHello(makeProof(bob, key)));
   const at = hello.indexOf(`"version":${protocolVersion}`) + '"version":'.length;
   hello.write("9", at);
   socket.write(hello);
@@ -164,17 +170,17 @@ test("a hello of another protocol version is refused as such", async () => {
 });
 
 test("an oversized hello is refused by its length alone", async () => {
-  const { a, key } = await aliceKnowingBob();
-  const { socket, closed } = knockAs(a, key);
+  const { a, key } = await startAliceWithBobListed();
+  const { socket, closed } = connectAs(a, key);
   socket.write(Buffer.of(0, 2, 0, 1));
   await closed;
   expect(a.rejected("oversized")).toBe(1);
 });
 
 test("an oversized frame from a verified member is refused, and the channel closed", async () => {
-  const { a, key } = await aliceKnowingBob();
-  const { socket, closed, heard } = knockAs(a, key);
-  socket.write(helloOf(proofOf(bob, key)));
+  const { a, key } = await startAliceWithBobListed();
+  const { socket, closed, heard } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(bob, key)));
   await eventually(() => heard().length > 0);
   socket.write(Buffer.of(0, 0x80, 0, 1));
   await closed;
@@ -182,9 +188,9 @@ test("an oversized frame from a verified member is refused, and the channel clos
 });
 
 test("a command too large for the log's own frames is refused", async () => {
-  const { a, key } = await aliceKnowingBob();
-  const { socket, closed, heard } = knockAs(a, key);
-  socket.write(helloOf(proofOf(bob, key)));
+  const { a, key } = await startAliceWithBobListed();
+  const { socket, closed, heard } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(bob, key)));
   await eventually(() => heard().length > 0);
   const payload = new Uint8Array(2 * 1024 * 1024 - 200);
   socket.write(encodeFrame({ kind: "request", id: 1, request: { kind: "command", payload } }));
@@ -193,9 +199,9 @@ test("a command too large for the log's own frames is refused", async () => {
 });
 
 test("garbage from a verified member is refused, and later frames are not delivered", async () => {
-  const { a, key } = await aliceKnowingBob();
-  const { socket, closed, heard } = knockAs(a, key);
-  socket.write(helloOf(proofOf(bob, key)));
+  const { a, key } = await startAliceWithBobListed();
+  const { socket, closed, heard } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(bob, key)));
   await eventually(() => heard().length > 0);
   socket.write(Buffer.concat([confidence, Buffer.of(0, 0, 0, 2, 0, 0), confidence]));
   await closed;
@@ -205,9 +211,9 @@ test("garbage from a verified member is refused, and later frames are not delive
 
 test("messages sent before the hello's response are not delivered", async () => {
   const { promise, resolve } = Promise.withResolvers<Appraisal>();
-  const { a, key } = await aliceKnowingBob({ verify: () => promise });
-  const { socket, closed } = knockAs(a, key);
-  socket.write(Buffer.concat([helloOf(proofOf(bob, key)), confidence]));
+  const { a, key } = await startAliceWithBobListed({ verify: () => promise });
+  const { socket, closed } = connectAs(a, key);
+  socket.write(Buffer.concat([encodeHello(makeProof(bob, key)), confidence]));
   await closed;
   resolve(appraisal);
   expect(a.rejected("garbage")).toBe(1);
@@ -215,20 +221,20 @@ test("messages sent before the hello's response are not delivered", async () => 
 });
 
 test("connections that never start TLS or never send a hello are closed", async () => {
-  const { a, key } = await aliceKnowingBob({ limits: { helloMs: 50 } });
-  const silent = knockPlainly(a);
-  const mute = knockAs(a, key);
-  const slow = knockAs(a, key);
-  slow.socket.write(helloOf(proofOf(bob, key)).subarray(0, 20));
+  const { a, key } = await startAliceWithBobListed({ limits: { helloMs: 50 } });
+  const silent = connectTcp(a);
+  const mute = connectAs(a, key);
+  const slow = connectAs(a, key);
+  slow.socket.write(encodeHello(makeProof(bob, key)).subarray(0, 20));
 
   await Promise.all([silent.closed, mute.closed, slow.closed]);
   await eventually(() => a.rejected("timeout") === 3);
 });
 
 test("half a frame and then silence ends the channel of a verified member", async () => {
-  const { a, key } = await aliceKnowingBob({ limits: { silenceMs: 50 } });
-  const { socket, closed, heard } = knockAs(a, key);
-  socket.write(helloOf(proofOf(bob, key)));
+  const { a, key } = await startAliceWithBobListed({ limits: { silenceMs: 50 } });
+  const { socket, closed, heard } = connectAs(a, key);
+  socket.write(encodeHello(makeProof(bob, key)));
   await eventually(() => heard().length > 0);
   socket.write(confidence.subarray(0, 10));
   await closed;
@@ -238,7 +244,7 @@ test("half a frame and then silence ends the channel of a verified member", asyn
 test("a flood of unverified connections does not block members", async () => {
   const a = await startPeer(alice, { limits: { strangersMax: 8 } });
   const flood = Array.from({ length: 200 }, (_, at) => {
-    const stranger = knockPlainly(a);
+    const stranger = connectTcp(a);
     if (at % 2 === 0) stranger.socket.write("garbage of some length, again and again");
     return stranger;
   });
@@ -251,7 +257,7 @@ test("a flood of unverified connections does not block members", async () => {
   await eventually(() => a.rejected("crowded") + a.rejected("garbage") >= 192);
 
   // Nor does a flood displace a connected member.
-  const second = Array.from({ length: 20 }, () => knockPlainly(a));
+  const second = Array.from({ length: 20 }, () => connectTcp(a));
   await Promise.all(second.slice(0, 12).map(({ closed }) => closed));
   b.peers.send(a.boot, { kind: "confidence", mandate: mandate(1) });
   await eventually(() => a.messages.length === 1);
@@ -260,13 +266,13 @@ test("a flood of unverified connections does not block members", async () => {
 });
 
 test("a flood of rejections fills the metrics, not the log", async () => {
-  const { a, key } = await aliceKnowingBob();
+  const { a, key } = await startAliceWithBobListed();
   // The log gets another line as time passes, so the clock stands still.
   const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
   onTestFinished(() => clock.mockRestore());
   for (let round = 1; round <= 20; round += 1) {
-    const { socket, closed } = knockAs(a, key);
-    socket.write(helloOf(proofOf(carol, key)));
+    const { socket, closed } = connectAs(a, key);
+    socket.write(encodeHello(makeProof(carol, key)));
     await closed;
   }
   expect(a.rejected("not-a-member")).toBe(20);

@@ -6,7 +6,15 @@ import type { Message } from "../../../node/src/consensus/message.ts";
 import { makeEntry } from "../../../node/src/consensus/state/entry.ts";
 import { hash, mandate, noHash, term } from "../../../node/src/consensus/state/ids.ts";
 import { patienceMs } from "../../support/patience.ts";
-import { alice, bob, digest, eventually, introduce, startPeer, type TestPeer } from "./support.ts";
+import {
+  alice,
+  bob,
+  connectPeers,
+  digest,
+  eventually,
+  startPeer,
+  type TestPeer,
+} from "./support.ts";
 
 const limits = {
   lateMs: 100,
@@ -15,7 +23,7 @@ const limits = {
   repeatMsPerMinute: 100 * patienceMs,
 };
 
-function appendOf(length: number): Message {
+function makeAppend(length: number): Message {
   const previous = { index: 7, term: term(1), hash: hash("0a".repeat(32)) };
   const marks = Array.from({ length }, (_, at) => ({ index: 8 + at, term: term(1), timeMs: 0 }));
   let last = previous.hash;
@@ -28,11 +36,11 @@ function appendOf(length: number): Message {
   const rest = { beginning: noHash, previous, entries, commitIndex: 7, round: 1, active: true };
   return { kind: "append", ...claimed, ...rest };
 }
-const entriesOf = ({ message }: { readonly message: Message }) =>
+const countEntries = ({ message }: { readonly message: Message }) =>
   message.kind === "append" ? message.entries.length : null;
 
-/** How many heartbeats the second thread says that it has repeated; undefined until it has reported. */
-function repeatedBy({ lines }: TestPeer): number | undefined {
+/** The number of repeated heartbeats that the second thread has reported; undefined until it has reported. */
+function getRepeatedCount({ lines }: TestPeer): number | undefined {
   const report = "this leader was busy: its heartbeats were repeated meanwhile";
   const line = lines.find(({ sentence }) => sentence === report);
   return (line?.fields as { readonly heartbeats: number } | undefined)?.heartbeats;
@@ -40,51 +48,53 @@ function repeatedBy({ lines }: TestPeer): number | undefined {
 
 test("heartbeats are repeated while the main thread is late", async () => {
   const [leader, follower] = [await startPeer(alice, { limits }), await startPeer(bob)];
-  await introduce(leader, follower);
-  leader.peers.send(follower.boot, appendOf(3));
+  await connectPeers(leader, follower);
+  leader.peers.send(follower.boot, makeAppend(3));
   leader.peers.markAlive(true);
   await eventually(() => follower.messages.length >= 5);
-  expect(follower.messages.map(entriesOf).slice(0, 3)).toEqual([3, 0, 0]);
+  expect(follower.messages.map(countEntries).slice(0, 3)).toEqual([3, 0, 0]);
   expect(follower.messages.every(({ from }) => from.bootKey === leader.boot.bootKey)).toBe(true);
 
   leader.peers.markAlive(false);
-  await eventually(() => repeatedBy(leader) !== undefined);
+  await eventually(() => getRepeatedCount(leader) !== undefined);
   await delay(10 * limits.repeatMs);
-  expect(follower.messages.length - 1).toBeLessThanOrEqual(repeatedBy(leader) ?? 0);
+  expect(follower.messages.length - 1).toBeLessThanOrEqual(getRepeatedCount(leader) ?? 0);
 });
 
 test("heartbeats are no longer repeated once the main thread hangs", async () => {
   const hanging = { ...limits, repeatMsMax: 300 };
   const [leader, follower] = [await startPeer(alice, { limits: hanging }), await startPeer(bob)];
-  await introduce(leader, follower);
+  await connectPeers(leader, follower);
   // The second thread may need the first hangs to start and connect. It reports each hang when the next turn comes.
-  while (repeatedBy(leader) === undefined) {
-    leader.peers.send(follower.boot, appendOf(1));
+  while (getRepeatedCount(leader) === undefined) {
+    leader.peers.send(follower.boot, makeAppend(1));
     leader.peers.markAlive(true);
     await delay(3 * hanging.repeatMsMax);
   }
-  expect(repeatedBy(leader)).toBeLessThanOrEqual(hanging.repeatMsMax / limits.repeatMs);
-  await eventually(() => follower.messages.map(entriesOf).includes(0));
+  expect(getRepeatedCount(leader)).toBeLessThanOrEqual(hanging.repeatMsMax / limits.repeatMs);
+  await eventually(() => follower.messages.map(countEntries).includes(0));
 });
 
 test("heartbeats are repeated only for as long as the budget lasts", async () => {
   const budgeted = { ...limits, repeatMsPerMinute: 300, freeStallMs: patienceMs };
   const [leader, follower] = [await startPeer(alice, { limits: budgeted }), await startPeer(bob)];
-  await introduce(leader, follower);
-  while (repeatedBy(leader) === undefined) {
-    leader.peers.send(follower.boot, appendOf(1));
+  await connectPeers(leader, follower);
+  while (getRepeatedCount(leader) === undefined) {
+    leader.peers.send(follower.boot, makeAppend(1));
     leader.peers.markAlive(true);
     await delay(3 * budgeted.repeatMsPerMinute);
   }
-  expect(repeatedBy(leader)).toBeLessThanOrEqual(budgeted.repeatMsPerMinute / limits.repeatMs);
+  expect(getRepeatedCount(leader)).toBeLessThanOrEqual(
+    budgeted.repeatMsPerMinute / limits.repeatMs,
+  );
 });
 
 test("a former leader repeats no heartbeats", async () => {
   const [former, follower] = [await startPeer(alice, { limits }), await startPeer(bob)];
-  await introduce(former, follower);
-  former.peers.send(follower.boot, appendOf(0));
+  await connectPeers(former, follower);
+  former.peers.send(follower.boot, makeAppend(0));
   former.peers.markAlive(true);
   former.peers.markAlive(false);
   await delay(3 * limits.lateMs);
-  expect(follower.messages.map(entriesOf)).toEqual([0]);
+  expect(follower.messages.map(countEntries)).toEqual([0]);
 });

@@ -5,33 +5,33 @@ import { ClusterError } from "../../../node/src/errors.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { freePort } from "../../support/processes.ts";
-import { helloOf, knockAs, nowhere, startPuppet } from "./stranger.ts";
+import { connectAs, encodeHello, startFakePeer, unreachableAddress } from "./stranger.ts";
 import {
   alice,
   appraisal,
   bob,
   carol,
+  connectPeers,
   eventually,
-  introduce,
-  proofOf,
+  makeProof,
   startPeer,
 } from "./support.ts";
 
 const confidence = (of: number): Message => ({ kind: "confidence", mandate: mandate(of) });
-const termIn = (message: Message | undefined) =>
+const getMandate = (message: Message | undefined) =>
   message !== undefined && "mandate" in message ? message.mandate : null;
 const readIndex = { kind: "read-index" } as const;
 
 test("members on each other's roster exchange messages in order", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
 
   for (let of = 1; of <= 100; of += 1) a.peers.send(b.boot, confidence(of));
   await eventually(() => b.messages.length === 100);
 
   expect(a.connected).toEqual([b.boot]);
   expect(b.connected).toEqual([a.boot]);
-  expect(b.messages.map(({ message }) => termIn(message))).toEqual(
+  expect(b.messages.map(({ message }) => getMandate(message))).toEqual(
     Array.from({ length: 100 }, (_, at) => at + 1),
   );
   expect(b.messages.every(({ from }) => from.bootKey === a.boot.bootKey)).toBe(true);
@@ -40,7 +40,7 @@ test("members on each other's roster exchange messages in order", async () => {
 test("a restarted member is reached under its new key, and no longer under the old", async () => {
   const a = await startPeer(alice);
   const before = await startPeer(bob);
-  await introduce(a, before);
+  await connectPeers(a, before);
   await before.peers.close();
   await eventually(() => a.disconnected.length === 1);
 
@@ -62,7 +62,7 @@ test("a member that comes back is dialled at once, not when the back-off ends", 
   const limits = { redialMsMin: 60_000, redialMsMax: 60_000 };
   const a = await startPeer(alice, { limits });
   const before = await startPeer(bob);
-  await introduce(a, before);
+  await connectPeers(a, before);
   await before.peers.close();
   await eventually(() => a.disconnected.length === 1);
 
@@ -78,25 +78,25 @@ test("an unreachable member is dialled until it connects", async () => {
   await eventually(() => a.lines.some(({ sentence }) => sentence.startsWith("dialling a peer")));
 
   const b = await startPeer(bob, { port });
-  b.peers.setRoster([nowhere(alice)]);
+  b.peers.setRoster([unreachableAddress(alice)]);
   await eventually(() => a.connected.length === 1);
 });
 
 test("two boots of one member are distinguished in both directions", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   const clone = await startPeer(bob);
-  await introduce(a, b);
+  await connectPeers(a, b);
   clone.peers.setRoster([a.address]);
   await eventually(() => clone.connected.length === 1);
 
   clone.peers.send(a.boot, confidence(2));
   b.peers.send(a.boot, confidence(1));
   await eventually(() => a.messages.length === 2);
-  const termOf = (boot: Boot) =>
-    termIn(a.messages.find(({ from }) => from.bootKey === boot.bootKey)?.message);
-  expect([termOf(b.boot), termOf(clone.boot)]).toEqual([1, 2]);
+  const getMandateFrom = (boot: Boot) =>
+    getMandate(a.messages.find(({ from }) => from.bootKey === boot.bootKey)?.message);
+  expect([getMandateFrom(b.boot), getMandateFrom(clone.boot)]).toEqual([1, 2]);
 
-  // Alice's channel goes to the boot that answers at the listed address.
+  // Alice's channel goes to the boot that listens at the listed address.
   a.peers.send(clone.boot, confidence(3));
   a.peers.send(b.boot, confidence(4));
   await eventually(() => b.messages.length === 1);
@@ -107,14 +107,14 @@ test("two boots of one member are distinguished in both directions", async () =>
 test("clones of one member displace one another, not other members", async () => {
   const a = await startPeer(alice, { limits: { bootsPerMemberMax: 2 } });
   const c = await startPeer(carol);
-  a.peers.setRoster([nowhere(bob), c.address]);
+  a.peers.setRoster([unreachableAddress(bob), c.address]);
   c.peers.setRoster([a.address]);
   await eventually(() => c.connected.length === 1);
   const clones = [];
   for (let of = 1; of <= 3; of += 1) {
     const key = await createBootIdentity();
-    const clone = knockAs(a, key);
-    clone.socket.write(helloOf(proofOf(bob, key)));
+    const clone = connectAs(a, key);
+    clone.socket.write(encodeHello(makeProof(bob, key)));
     await eventually(() => clone.heard().length > 0);
     clones.push(clone);
   }
@@ -127,13 +127,13 @@ test("clones of one member displace one another, not other members", async () =>
 
 test("a boot that dials again replaces its former channel", async () => {
   const a = await startPeer(alice);
-  a.peers.setRoster([nowhere(bob)]);
+  a.peers.setRoster([unreachableAddress(bob)]);
   const key = await createBootIdentity();
-  const first = knockAs(a, key);
-  first.socket.write(helloOf(proofOf(bob, key)));
+  const first = connectAs(a, key);
+  first.socket.write(encodeHello(makeProof(bob, key)));
   await eventually(() => first.heard().length > 0);
-  const second = knockAs(a, key);
-  second.socket.write(helloOf(proofOf(bob, key)));
+  const second = connectAs(a, key);
+  second.socket.write(encodeHello(makeProof(bob, key)));
   await first.closed;
   await eventually(() => second.heard().length > 0);
   second.socket.write(encodeFrame({ kind: "message", message: confidence(1) }));
@@ -142,7 +142,7 @@ test("a boot that dials again replaces its former channel", async () => {
 
 test("a member that leaves the roster loses its channels and cannot reconnect", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   a.peers.setRoster([]);
   await eventually(() => a.disconnected.length === 1 && b.disconnected.length === 1);
 
@@ -157,7 +157,7 @@ test("a member that leaves the roster loses its channels and cannot reconnect", 
 
 test("a dropped boot loses its channels in both directions, and is verified again when it returns", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   a.verify.mockRejectedValue(new Error("the compose hash is not allowed"));
   a.peers.drop([b.boot.bootKey]);
   await eventually(() => a.disconnected.length === 1 && b.disconnected.length === 1);
@@ -172,7 +172,7 @@ test("a dropped boot loses its channels in both directions, and is verified agai
 
 test("dropping one boot keeps the other channels open", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   a.peers.drop([a.boot.bootKey]);
   a.peers.send(b.boot, confidence(1));
   await eventually(() => b.messages.length === 1);
@@ -182,7 +182,7 @@ test("dropping one boot keeps the other channels open", async () => {
 test("a member that left the roster is no longer dialled", async () => {
   const a = await startPeer(alice, { limits: { redialMsMin: 5, redialMsMax: 5 } });
   let dialled = 0;
-  const left = await startPuppet(bob, () => {
+  const left = await startFakePeer(bob, () => {
     dialled += 1;
   });
   a.peers.setRoster([left.address]);
@@ -195,7 +195,7 @@ test("a member that left the roster is no longer dialled", async () => {
 
 test("setting the same roster again changes nothing", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   a.peers.setRoster([b.address, a.address]);
   a.peers.send(b.boot, confidence(1));
   await eventually(() => b.messages.length === 1);
@@ -205,7 +205,7 @@ test("setting the same roster again changes nothing", async () => {
 test("a new address is dialled at once, in place of the old", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   const moved = await startPeer(bob);
-  await introduce(a, b);
+  await connectPeers(a, b);
   moved.peers.setRoster([a.address]);
   a.peers.setRoster([moved.address]);
   await eventually(() => a.connected.length === 2);
@@ -215,15 +215,18 @@ test("a new address is dialled at once, in place of the old", async () => {
 
 test("another member at a member's address is refused", async () => {
   const [a, c] = [await startPeer(alice), await startPeer(carol)];
-  c.peers.setRoster([nowhere(alice)]);
-  a.peers.setRoster([{ member: bob, peerEndpoint: c.address.peerEndpoint }, nowhere(carol)]);
+  c.peers.setRoster([unreachableAddress(alice)]);
+  a.peers.setRoster([
+    { member: bob, peerEndpoint: c.address.peerEndpoint },
+    unreachableAddress(carol),
+  ]);
   await eventually(() => a.rejected("wrong-member") > 0);
   expect(a.connected).toEqual([]);
 });
 
 test("an address that leads to another member does not cost that member its channel", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   a.peers.setRoster([b.address, { member: carol, peerEndpoint: b.address.peerEndpoint }]);
   await eventually(() => a.rejected("wrong-member") > 2);
   expect(a.disconnected).toEqual([]);
@@ -234,8 +237,8 @@ test("an address that leads to another member does not cost that member its chan
 test("a server that shows another boot's proof is refused", async () => {
   const a = await startPeer(alice);
   const other = await createBootIdentity();
-  const b = await startPeer(bob, { prove: () => Promise.resolve(proofOf(bob, other)) });
-  b.peers.setRoster([nowhere(alice)]);
+  const b = await startPeer(bob, { prove: () => Promise.resolve(makeProof(bob, other)) });
+  b.peers.setRoster([unreachableAddress(alice)]);
   a.peers.setRoster([b.address]);
   await eventually(() => a.rejected("replay") > 0);
   expect(a.connected).toEqual([]);
@@ -259,10 +262,10 @@ test("a member that cannot create its proof keeps retrying", async () => {
   const prove = () => {
     refusals -= 1;
     if (refusals >= 0) return Promise.reject(new Error("the guest agent is away"));
-    return Promise.resolve(proofOf(bob, identity));
+    return Promise.resolve(makeProof(bob, identity));
   };
   const b = await startPeer(bob, { identity, prove, limits: { redialMsMax: 20 } });
-  a.peers.setRoster([nowhere(bob)]);
+  a.peers.setRoster([unreachableAddress(bob)]);
   b.peers.setRoster([a.address]);
   await eventually(() => b.connected.length === 1);
 });
@@ -275,11 +278,11 @@ test("a member whose proof is refused as stale reconnects with a new one", async
   });
   const identity = await createBootIdentity();
   const prove = async (wasRefused = false) => ({
-    ...proofOf(bob, identity),
+    ...makeProof(bob, identity),
     blockNumber: wasRefused ? "8" : "7",
   });
   const b = await startPeer(bob, { identity, prove });
-  a.peers.setRoster([nowhere(bob)]);
+  a.peers.setRoster([unreachableAddress(bob)]);
   b.peers.setRoster([a.address]);
   await eventually(() => b.connected.length === 1);
   expect(a.rejected("proof")).toBe(1);
@@ -287,17 +290,17 @@ test("a member whose proof is refused as stale reconnects with a new one", async
 
 test("close ends all channels without waiting for a peer that does not read", async () => {
   const a = await startPeer(alice);
-  const deaf = await startPuppet(bob, (socket) => socket.pause());
+  const nonReading = await startFakePeer(bob, (socket) => socket.pause());
   const b = await startPeer(carol);
   b.peers.setRoster([a.address]);
-  a.peers.setRoster([deaf.address, b.address]);
+  a.peers.setRoster([nonReading.address, b.address]);
   await eventually(() => a.connected.length === 2 && b.connected.length === 1);
-  const asked = a.peers.request(deaf.boot, readIndex, 60_000);
+  const pending = a.peers.request(nonReading.boot, readIndex, 60_000);
   a.peers.send(b.boot, confidence(9));
 
   await Promise.all([
     a.peers.close(),
-    expect(asked).rejects.toMatchObject({
+    expect(pending).rejects.toMatchObject({
       fault: { code: "peer.lost" },
     }),
   ]);

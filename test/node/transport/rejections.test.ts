@@ -3,7 +3,7 @@ import { rejection } from "../../../node/src/transport/rejection.ts";
 import { createRejections } from "../../../node/src/transport/rejections.ts";
 import { recordingLog } from "../../support/recorders.ts";
 
-function arrange() {
+function setUp() {
   const { log, lines } = recordingLog();
   let nowMs = 0;
   let counted = 0;
@@ -22,7 +22,7 @@ function arrange() {
 }
 
 test("repeated rejections are logged less and less often, with the number suppressed", () => {
-  const { lines, rejections, counted, pass } = arrange();
+  const { lines, rejections, counted, pass } = setUp();
   for (let second = 0; second < 60; second += 1) {
     rejections.reject("10.0.0.1", rejection("garbage", "as arranged"));
     pass(1_000);
@@ -34,7 +34,7 @@ test("repeated rejections are logged less and less often, with the number suppre
 });
 
 test("other reasons and other addresses are logged on their own", () => {
-  const { lines, rejections } = arrange();
+  const { lines, rejections } = setUp();
   rejections.reject("10.0.0.1", rejection("garbage", "as arranged"));
   rejections.reject("10.0.0.1", rejection("replay", "as arranged"));
   rejections.reject("10.0.0.2", rejection("garbage", "as arranged"));
@@ -43,7 +43,7 @@ test("other reasons and other addresses are logged on their own", () => {
 });
 
 test("a rejected proof is logged once for each kind of failed check", () => {
-  const { lines, rejections } = arrange();
+  const { lines, rejections } = setUp();
   for (const check of ["compose hash", "debug attribute", "compose hash"]) {
     const fault = { code: "quote.rejected", check };
     rejections.reject("10.0.0.1", { ...rejection("proof", "as arranged"), fault });
@@ -55,7 +55,7 @@ test("a rejected proof is logged once for each kind of failed check", () => {
 });
 
 test("rejections from many addresses fill neither memory nor the log", () => {
-  const { lines, rejections, counted, pass } = arrange();
+  const { lines, rejections, counted, pass } = setUp();
   for (let at = 0; at < 10_000; at += 1) {
     rejections.reject(`10.0.${at >> 8}.${at & 255}`, rejection("garbage", "as arranged"));
   }
@@ -69,7 +69,7 @@ test("rejections from many addresses fill neither memory nor the log", () => {
 });
 
 test("the log's back-off resets after a long quiet period", () => {
-  const { lines, rejections, pass } = arrange();
+  const { lines, rejections, pass } = setUp();
   const fail = () => rejections.failed("dialling a peer", "bob:1", "refused");
   for (let second = 0; second < 10; second += 1) {
     fail();
@@ -84,7 +84,7 @@ test("the log's back-off resets after a long quiet period", () => {
 });
 
 test("another release's protocol version is reported for a minute after it was last seen", () => {
-  const { rejections, pass } = arrange();
+  const { rejections, pass } = setUp();
   expect(rejections.otherVersion()).toBeNull();
   rejections.reject("10.0.0.1", rejection("protocol-version", "version 5, expected 6"));
   rejections.reject("10.0.0.1", rejection("garbage", "as arranged"));

@@ -3,7 +3,7 @@ import { defaultLimits } from "../../../node/src/transport/limits.ts";
 import { createRepeatBudget } from "../../../node/src/transport/repeatBudget.ts";
 
 /** For each of twenty stalls, the time in which no heartbeats are repeated. */
-function silencesOf(stallMs: number, betweenMs: number): readonly number[] {
+function measureSilences(stallMs: number, betweenMs: number): readonly number[] {
   const budget = createRepeatBudget(defaultLimits);
   let nowMs = 0;
   return Array.from({ length: 20 }, () => {
@@ -16,15 +16,15 @@ function silencesOf(stallMs: number, betweenMs: number): readonly number[] {
 }
 
 test("a leader that stalls for half of the time falls silent by its fourth stall", () => {
-  const silences = silencesOf(2_000, 2_000);
+  const silences = measureSilences(2_000, 2_000);
   expect(silences.slice(0, 2)).toEqual([0, 0]);
   expect(Math.min(...silences.slice(3))).toBeGreaterThan(1_000);
 });
 
 test("one long stall a minute is always covered, but only for three seconds", () => {
-  expect(new Set(silencesOf(3_500, 60_000))).toEqual(new Set([500]));
+  expect(new Set(measureSilences(3_500, 60_000))).toEqual(new Set([500]));
 });
 
 test("stalls that are too short to depose a leader do not use up the budget", () => {
-  expect(new Set(silencesOf(900, 100))).toEqual(new Set([0]));
+  expect(new Set(measureSilences(900, 100))).toEqual(new Set([0]));
 });

@@ -3,13 +3,13 @@ import { term } from "../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../node/src/errors.ts";
 import type { CallFault } from "../../../node/src/runtime/ports.ts";
 import { patienceMs } from "../../support/patience.ts";
-import { alice, bob, eventually, introduce, startPeer } from "./support.ts";
+import { alice, bob, connectPeers, eventually, startPeer } from "./support.ts";
 
 const readIndex = { kind: "read-index" } as const;
 
 test("requests get their own responses, in whatever order these arrive", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   const held: (() => void)[] = [];
   b.answers.current = (from, request) => {
     expect(from).toEqual(a.boot);
@@ -18,14 +18,14 @@ test("requests get their own responses, in whatever order these arrive", async (
       held.push(() => resolve({ kind: "committed", index: 1, term: term(1), result }));
     });
   };
-  const asked = [1, 2, 3].map((byte) =>
+  const pending = [1, 2, 3].map((byte) =>
     a.peers.request(b.boot, { kind: "command", payload: Uint8Array.of(byte) }, patienceMs),
   );
   await eventually(() => held.length === 3);
   for (const release of held.reverse()) release();
 
-  const results = await Promise.all(asked);
-  expect(results.map((answer) => answer.kind === "committed" && [...answer.result])).toEqual([
+  const results = await Promise.all(pending);
+  expect(results.map((response) => response.kind === "committed" && [...response.result])).toEqual([
     [1],
     [2],
     [3],
@@ -34,7 +34,7 @@ test("requests get their own responses, in whatever order these arrive", async (
 
 test("the responding member's fault is returned unchanged", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   const fault: CallFault = { code: "command.refused", reason: "Zahl zu groß" };
   b.answers.current = () => Promise.reject(new ClusterError(fault, "refused"));
   expect(await a.peers.request(b.boot, readIndex, patienceMs)).toEqual({ kind: "failed", fault });
@@ -42,7 +42,7 @@ test("the responding member's fault is returned unchanged", async () => {
 
 test("any other failure of the handler gives an indefinite fault", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   b.answers.current = () => Promise.reject(new Error("out of luck"));
   expect(await a.peers.request(b.boot, readIndex, patienceMs)).toEqual({
     kind: "failed",
@@ -54,29 +54,29 @@ test("a request without a channel is unreachable, which is definite", async () =
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   const unreachable = { fault: { code: "peer.unreachable", member: bob } };
   await expect(a.peers.request(b.boot, readIndex, 1_000)).rejects.toMatchObject(unreachable);
-  await introduce(a, b);
+  await connectPeers(a, b);
   const former = { member: bob, bootKey: a.boot.bootKey };
   await expect(a.peers.request(former, readIndex, 1_000)).rejects.toMatchObject(unreachable);
 });
 
 test("a request without a response times out, and a late response is ignored", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   const { promise, resolve } = Promise.withResolvers<void>();
-  const answer = { kind: "read-index", index: 4, term: term(2) } as const;
-  b.answers.current = () => promise.then(() => answer);
+  const response = { kind: "read-index", index: 4, term: term(2) } as const;
+  b.answers.current = () => promise.then(() => response);
   await expect(a.peers.request(b.boot, readIndex, 20)).rejects.toMatchObject({
     fault: { code: "peer.timeout", waitedMs: 20 },
   });
   resolve();
-  b.answers.current = () => Promise.resolve({ ...answer, index: 5 });
+  b.answers.current = () => Promise.resolve({ ...response, index: 5 });
   expect(await a.peers.request(b.boot, readIndex, patienceMs)).toMatchObject({ index: 5 });
   expect(a.disconnected).toEqual([]);
 });
 
 test("a request in flight when the channel closes is lost, which is indefinite", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   b.answers.current = () => {
     void b.peers.close();
     return new Promise(() => {});
@@ -89,10 +89,10 @@ test("a request in flight when the channel closes is lost, which is indefinite",
 test("requests in flight are limited at both the sender and the receiver", async () => {
   const limits = { requestsMax: 2 };
   const [a, b] = [await startPeer(alice), await startPeer(bob, { limits })];
-  await introduce(a, b);
+  await connectPeers(a, b);
   const { promise, resolve } = Promise.withResolvers<void>();
-  const answer = { kind: "read-index", index: 4, term: term(2) } as const;
-  const later = () => promise.then(() => answer);
+  const response = { kind: "read-index", index: 4, term: term(2) } as const;
+  const later = () => promise.then(() => response);
   a.answers.current = later;
   b.answers.current = later;
 
@@ -103,5 +103,5 @@ test("requests in flight are limited at both the sender and the receiver", async
     fault: { code: "peer.unreachable" },
   });
   resolve();
-  expect(await Promise.all(own)).toEqual([answer, answer]);
+  expect(await Promise.all(own)).toEqual([response, response]);
 });

@@ -5,9 +5,9 @@ import { hash, mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { createFrameReader, splitFrame, writeFrame } from "../../../node/src/transport/frame.ts";
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
 import { listenLocally } from "../../support/servers.ts";
-import { membership, treeOf } from "../storage/sample.ts";
-import { helloOf } from "./stranger.ts";
-import { alice, bob, cluster, eventually, introduce, proofOf, startPeer } from "./support.ts";
+import { makeTree, membership } from "../storage/sample.ts";
+import { encodeHello } from "./stranger.ts";
+import { alice, bob, cluster, connectPeers, eventually, makeProof, startPeer } from "./support.ts";
 
 const beginning = hash("1".repeat(64));
 const superseded = [hash("2".repeat(64))];
@@ -30,7 +30,7 @@ const messages: readonly Message[] = [
     rosterHash: beginning,
     at: last,
     membership: { ...membership, superseded },
-    tree: treeOf(1),
+    tree: makeTree(1),
     offset: 0,
     totalBytes: 1,
     bytes: Uint8Array.of(7),
@@ -42,7 +42,7 @@ const formerHeader = `{"kind":"hello","version":6,"chainId":${cluster.chainId},"
 
 test("members of this release get the damage id and the superseded beginnings", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   for (const message of messages) a.peers.send(b.boot, message);
 
   await eventually(() => b.messages.length === messages.length);
@@ -50,13 +50,13 @@ test("members of this release get the damage id and the superseded beginnings", 
 });
 
 test("a hello has no field or version that a member of revision 0 would refuse", async () => {
-  const hello = helloOf(proofOf(alice, await createBootIdentity()));
+  const hello = encodeHello(makeProof(alice, await createBootIdentity()));
   expect(splitFrame(hello.subarray(4))).toHaveProperty("header", JSON.parse(formerHeader));
 });
 
 test("a member of revision 0 gets the messages without the fields that it would refuse", async () => {
   const identity = await createBootIdentity();
-  const hello = writeFrame(formerHeader, [Buffer.from(JSON.stringify(proofOf(bob, identity)))]);
+  const hello = writeFrame(formerHeader, [Buffer.from(JSON.stringify(makeProof(bob, identity)))]);
   const frames: string[] = [];
   const server = createServer(tlsOptions(identity), (socket) => {
     onTestFinished(() => void socket.destroy());
@@ -79,7 +79,7 @@ test("a member of revision 0 gets the messages without the fields that it would 
 
 test("members of this release send each other compact headers, in both directions of a channel", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   b.answers.current = async () => ({ kind: "read-index", index: 1, term: term(2) });
   await a.peers.request(b.boot, { kind: "read-index", confirmedTerm: term(2) }, 10_000);
   const { sent, received } = a.peers.traffic(bob);

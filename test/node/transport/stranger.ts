@@ -1,4 +1,4 @@
-/** Others on the network: somebody with a TLS client, and a member that the test controls. */
+/** Raw TCP and TLS clients, and a fake member that the test controls. */
 import { generateKeyPairSync } from "node:crypto";
 import { connect as connectPlain, type Socket } from "node:net";
 import { type ConnectionOptions, connect, createServer, type TLSSocket } from "node:tls";
@@ -15,9 +15,9 @@ import {
 } from "../../../node/src/transport/identity.ts";
 import type { PeersOptions } from "../../../node/src/transport/peers.ts";
 import { listenLocally } from "../../support/servers.ts";
-import { alice, bob, cluster, proofOf, startPeer, type TestPeer } from "./support.ts";
+import { alice, bob, cluster, makeProof, startPeer, type TestPeer } from "./support.ts";
 
-export type Stranger<S> = {
+export type RawClient<S> = {
   readonly socket: S;
   /** Resolves once the connection has ended. */
   readonly closed: Promise<void>;
@@ -25,17 +25,17 @@ export type Stranger<S> = {
   heard(): Buffer;
 };
 
-export function knock(target: TestPeer, options: ConnectionOptions): Stranger<TLSSocket> {
-  return watched(connect({ host: "127.0.0.1", port: target.peers.port, ...options }));
+export function connectTls(target: TestPeer, options: ConnectionOptions): RawClient<TLSSocket> {
+  return watchSocket(connect({ host: "127.0.0.1", port: target.peers.port, ...options }));
 }
 
-export const knockAs = (target: TestPeer, identity: BootIdentity): Stranger<TLSSocket> =>
-  knock(target, tlsOptions(identity));
+export const connectAs = (target: TestPeer, identity: BootIdentity): RawClient<TLSSocket> =>
+  connectTls(target, tlsOptions(identity));
 
-export const knockPlainly = (target: TestPeer): Stranger<Socket> =>
-  watched(connectPlain({ host: "127.0.0.1", port: target.peers.port }));
+export const connectTcp = (target: TestPeer): RawClient<Socket> =>
+  watchSocket(connectPlain({ host: "127.0.0.1", port: target.peers.port }));
 
-function watched<S extends Socket>(socket: S): Stranger<S> {
+function watchSocket<S extends Socket>(socket: S): RawClient<S> {
   const chunks: Buffer[] = [];
   const { promise: closed, resolve } = Promise.withResolvers<void>();
   socket.on("data", (chunk: Buffer) => chunks.push(chunk));
@@ -47,11 +47,11 @@ function watched<S extends Socket>(socket: S): Stranger<S> {
   return { socket, closed, heard: () => Buffer.concat(chunks) };
 }
 
-export const helloOf = (proof: BootProof, changed: Partial<typeof cluster> = {}): Uint8Array =>
+export const encodeHello = (proof: BootProof, changed: Partial<typeof cluster> = {}): Uint8Array =>
   encodeFrame({ kind: "hello", ...cluster, ...changed, proof });
 
-/** An address at which nobody answers. */
-export const nowhere = (member: MemberId): PeerAddress => ({
+/** An address at which nothing listens. */
+export const unreachableAddress = (member: MemberId): PeerAddress => ({
   member,
   peerEndpoint: "127.0.0.1:1",
 });
@@ -67,11 +67,11 @@ export function ecdsaIdentity(): BootIdentity {
 }
 
 /**
- * A member's server that greets every client, and then does what the test says.
+ * A member's server that sends its hello to every client, and then hands the socket to the test.
  *
- * @param then called with the socket once the greeting is sent
+ * @param then called with the socket once the hello is sent
  */
-export async function startPuppet(
+export async function startFakePeer(
   member: MemberId,
   then: (socket: TLSSocket) => void,
   identity?: BootIdentity,
@@ -81,7 +81,9 @@ export async function startPuppet(
   const server = createServer(tlsOptions(own), (socket) => {
     sockets.add(socket);
     socket.on("error", () => {});
-    socket.once("data", () => socket.write(helloOf(proofOf(member, own)), () => then(socket)));
+    socket.once("data", () =>
+      socket.write(encodeHello(makeProof(member, own)), () => then(socket)),
+    );
   });
   onTestFinished(() => {
     for (const socket of sockets) socket.destroy();
@@ -92,8 +94,8 @@ export async function startPuppet(
 }
 
 /** Alice has Bob on her roster, but cannot reach him. `key` is for a caller who claims to be Bob. */
-export async function aliceKnowingBob(options: Partial<PeersOptions> = {}) {
+export async function startAliceWithBobListed(options: Partial<PeersOptions> = {}) {
   const a = await startPeer(alice, options);
-  a.peers.setRoster([nowhere(bob)]);
+  a.peers.setRoster([unreachableAddress(bob)]);
   return { a, key: await createBootIdentity() };
 }

@@ -16,7 +16,7 @@ export const [alice, bob, carol] = ["a1", "b0", "ca"].map((byte) =>
   memberId(`0x${byte.repeat(20)}`),
 ) as [MemberId, MemberId, MemberId];
 
-export function proofOf(wallet: MemberId, identity: BootIdentity): BootProof {
+export function makeProof(wallet: MemberId, identity: BootIdentity): BootProof {
   return {
     wallet,
     bootKey: identity.bootKey,
@@ -35,7 +35,7 @@ export function proofOf(wallet: MemberId, identity: BootIdentity): BootProof {
   };
 }
 
-/** The appraisal of `proofOf`'s machine by a verifier that accepts it. */
+/** The appraisal of `makeProof`'s machine by a verifier that accepts it. */
 export const appraisal: Appraisal = {
   composeHash: "c5".repeat(32),
   appId: "a9".repeat(20),
@@ -78,7 +78,7 @@ export async function startPeer(self: MemberId, options: Partial<PeersOptions> =
     host: "127.0.0.1",
     port: 0,
     digest,
-    prove: () => Promise.resolve(proofOf(self, identity)),
+    prove: () => Promise.resolve(makeProof(self, identity)),
     verify,
     events: {
       connected: (boot) => connected.push(boot),
@@ -127,17 +127,18 @@ export async function startPeer(self: MemberId, options: Partial<PeersOptions> =
   };
 }
 
-/** Introduces members to one another, and waits until all are connected. */
-export async function introduce(...members: readonly TestPeer[]): Promise<void> {
+/** Puts the members on each other's roster, and waits until all are connected. */
+export async function connectPeers(...members: readonly TestPeer[]): Promise<void> {
   const roster = members.map(({ address }) => address);
   for (const { peers } of members) peers.setRoster(roster);
   await eventually(() => members.every(({ connected }) => connected.length === members.length - 1));
 }
 
-export async function eventually(isSo: () => boolean, timeoutMs = patienceMs): Promise<void> {
+export async function eventually(condition: () => boolean, timeoutMs = patienceMs): Promise<void> {
   await vi.waitFor(
     () => {
-      if (!isSo()) throw new Error(`it did not come about within ${timeoutMs} ms: ${isSo}`);
+      if (!condition())
+        throw new Error(`it did not come about within ${timeoutMs} ms: ${condition}`);
     },
     { timeout: timeoutMs, interval: 5 },
   );

@@ -5,41 +5,41 @@ import { expect, test } from "vitest";
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
 import { listenLocally } from "../../support/servers.ts";
 import {
-  aliceKnowingBob,
+  connectAs,
+  connectTcp,
+  connectTls,
   ecdsaIdentity,
-  helloOf,
-  knock,
-  knockAs,
-  knockPlainly,
-  nowhere,
+  encodeHello,
+  startAliceWithBobListed,
+  unreachableAddress,
 } from "./stranger.ts";
-import { alice, bob, eventually, proofOf, startPeer } from "./support.ts";
+import { alice, bob, eventually, makeProof, startPeer } from "./support.ts";
 
 test("a client without a certificate is refused", async () => {
-  const { a } = await aliceKnowingBob();
-  await knock(a, { rejectUnauthorized: false }).closed;
+  const { a } = await startAliceWithBobListed();
+  await connectTls(a, { rejectUnauthorized: false }).closed;
   expect(a.rejected("certificate")).toBe(1);
 });
 
 test("a certificate whose key is not Ed25519 is refused", async () => {
-  const { a } = await aliceKnowingBob();
-  await knockAs(a, ecdsaIdentity()).closed;
+  const { a } = await startAliceWithBobListed();
+  await connectAs(a, ecdsaIdentity()).closed;
   expect(a.rejected("certificate")).toBe(1);
 });
 
 test("a TLS 1.2 client is refused", async () => {
-  const { a, key } = await aliceKnowingBob();
+  const { a, key } = await startAliceWithBobListed();
   const old = { ...tlsOptions(key), minVersion: "TLSv1.2", maxVersion: "TLSv1.2" } as const;
-  await knock(a, old).closed;
+  await connectTls(a, old).closed;
   await eventually(() => a.rejected("protocol-version") === 1);
 });
 
 test("no TLS session is resumed", async () => {
-  const { a, key } = await aliceKnowingBob();
-  const first = knockAs(a, key);
+  const { a, key } = await startAliceWithBobListed();
+  const first = connectAs(a, key);
   const sessions: Buffer[] = [];
   first.socket.on("session", (session) => sessions.push(session));
-  first.socket.write(helloOf(proofOf(bob, key)));
+  first.socket.write(encodeHello(makeProof(bob, key)));
   await eventually(() => first.heard().length > 0);
 
   for (const session of sessions) {
@@ -51,8 +51,8 @@ test("no TLS session is resumed", async () => {
 });
 
 test("bytes that are not TLS are refused", async () => {
-  const { a } = await aliceKnowingBob();
-  const { socket, closed } = knockPlainly(a);
+  const { a } = await startAliceWithBobListed();
+  const { socket, closed } = connectTcp(a);
   socket.write("GET / HTTP/1.1\r\n\r\n");
   await closed;
   await eventually(() => a.rejected("garbage") === 1);
@@ -60,12 +60,12 @@ test("bytes that are not TLS are refused", async () => {
 
 test("bytes modified in transit close the channel at once", async () => {
   const a = await startPeer(alice, { limits: { silenceMs: 600_000 } });
-  a.peers.setRoster([nowhere(bob)]);
+  a.peers.setRoster([unreachableAddress(bob)]);
   const key = await createBootIdentity();
-  const plain = knockPlainly(a);
+  const plain = connectTcp(a);
   const secured = connect({ socket: plain.socket, ...tlsOptions(key) });
   secured.on("error", () => undefined);
-  secured.write(helloOf(proofOf(bob, key)));
+  secured.write(encodeHello(makeProof(bob, key)));
   await once(secured, "data");
   const record = Buffer.of(0x17, 0x03, 0x03, 0x00, 0x20);
   plain.socket.write(Buffer.concat([record, Buffer.alloc(32)]));

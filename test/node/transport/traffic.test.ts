@@ -5,25 +5,41 @@ import { createMetrics } from "../../../node/src/telemetry/metrics.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { createTraffic } from "../../../node/src/transport/traffic.ts";
 import { patienceMs } from "../../support/patience.ts";
-import { helloOf, knockAs, nowhere } from "./stranger.ts";
-import { alice, bob, carol, digest, eventually, introduce, proofOf, startPeer } from "./support.ts";
+import { connectAs, encodeHello, unreachableAddress } from "./stranger.ts";
+import {
+  alice,
+  bob,
+  carol,
+  connectPeers,
+  digest,
+  eventually,
+  makeProof,
+  startPeer,
+} from "./support.ts";
 
 const confidence: Message = { kind: "confidence", mandate: mandate(1) };
 const oftenPinged = { limits: { silenceMs: 500 } };
 
 test("one member's sent totals equal the other's received totals, for each kind", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
-  await introduce(a, b);
+  await connectPeers(a, b);
   b.answers.current = async () => ({ kind: "read-index", index: 1, term: term(1) });
   for (let sent = 0; sent < 3; sent += 1) a.peers.send(b.boot, confidence);
   await a.peers.request(b.boot, { kind: "read-index" }, patienceMs);
 
   const [withBob, withAlice] = [a.peers.traffic(bob), b.peers.traffic(alice)];
-  const [said, onPing, answer] = ["confidence", "request-read-index", "response-read-index"];
-  expect(withBob.sent).toMatchObject({ [said]: { messages: 3 }, [onPing]: { messages: 1 } });
-  expect(withAlice.received[said]).toEqual(withBob.sent[said]);
-  expect(withBob.received[answer]).toMatchObject({ messages: 1 });
-  expect(withAlice.sent[answer]).toEqual(withBob.received[answer]);
+  const [messageKind, requestKind, responseKind] = [
+    "confidence",
+    "request-read-index",
+    "response-read-index",
+  ];
+  expect(withBob.sent).toMatchObject({
+    [messageKind]: { messages: 3 },
+    [requestKind]: { messages: 1 },
+  });
+  expect(withAlice.received[messageKind]).toEqual(withBob.sent[messageKind]);
+  expect(withBob.received[responseKind]).toMatchObject({ messages: 1 });
+  expect(withAlice.sent[responseKind]).toEqual(withBob.received[responseKind]);
 });
 
 test("a round trip is measured once, from the first ping to the first pong", () => {
@@ -49,10 +65,10 @@ test("a member that disconnected is shown as not connected, with the time since 
   const a = await startPeer(alice, { ...oftenPinged, count, observe });
   const b = await startPeer(bob, oftenPinged);
   const active = () => /^etcd_network_active_peers\{.*\} (\d)$/m.exec(metrics.render())?.[1];
-  a.peers.setRoster([nowhere(bob)]);
+  a.peers.setRoster([unreachableAddress(bob)]);
   expect(a.peers.traffic(bob)).toMatchObject({ connected: false, lastHeardMs: null });
   expect(active()).toBe("0");
-  await introduce(a, b);
+  await connectPeers(a, b);
   await eventually(() => a.peers.traffic(bob).roundTripMs !== null);
   expect(a.peers.traffic(bob).connected).toBe(true);
   expect(active()).toBe("1");
@@ -70,13 +86,13 @@ test("a refused member is shown with the reason, whichever side dialled", async 
   const a = await startPeer(alice);
   a.verify.mockRejectedValue(new Error("the compose hash is not allowed"));
   const b = await startPeer(bob);
-  a.peers.setRoster([b.address, nowhere(carol)]);
-  b.peers.setRoster([nowhere(alice)]);
+  a.peers.setRoster([b.address, unreachableAddress(carol)]);
+  b.peers.setRoster([unreachableAddress(alice)]);
   await eventually(() => Object.keys(a.peers.traffic(bob).refusals).includes("proof"));
 
   const identity = await createBootIdentity();
-  const caller = knockAs(a, identity);
-  caller.socket.write(helloOf(proofOf(carol, identity)));
+  const caller = connectAs(a, identity);
+  caller.socket.write(encodeHello(makeProof(carol, identity)));
   await caller.closed;
   expect(a.peers.traffic(carol).refusals).toEqual({ proof: 1 });
   expect(a.peers.traffic(carol).lastHeardMs).toBeNull();
@@ -84,10 +100,10 @@ test("a refused member is shown with the reason, whichever side dialled", async 
 
 test("a member that sends an invalid frame is shown with the refusal", async () => {
   const a = await startPeer(alice);
-  a.peers.setRoster([nowhere(bob)]);
+  a.peers.setRoster([unreachableAddress(bob)]);
   const identity = await createBootIdentity();
-  const guest = knockAs(a, identity);
-  guest.socket.write(helloOf(proofOf(bob, identity)));
+  const guest = connectAs(a, identity);
+  guest.socket.write(encodeHello(makeProof(bob, identity)));
   await eventually(() => guest.heard().length > 0);
   guest.socket.write(Buffer.from([0, 0, 0, 3, 0, 1, 33]));
   await guest.closed;

@@ -7,12 +7,14 @@ import { temporaryFolder } from "../../support/folders.ts";
 
 test("a disk is copied without locks and sockets", async () => {
   const folder = temporaryFolder();
-  const door = createServer();
-  onTestFinished(() => void door.close());
+  const socketServer = createServer();
+  onTestFinished(() => void socketServer.close());
   const [from, to] = [join(folder, "from"), join(folder, "to")];
   await mkdir(join(from, "services"), { recursive: true });
   for (const name of ["lock", "log"]) await writeFile(join(from, name), name);
-  await new Promise<void>((resolve) => door.listen(join(from, "services", "member.sock"), resolve));
+  await new Promise<void>((resolve) =>
+    socketServer.listen(join(from, "services", "member.sock"), resolve),
+  );
   await copyInto(from, to);
   expect((await readdir(to, { recursive: true })).sort()).toEqual(["log", "services"]);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { readNodeLog } from "../../../scripts/lab/nodeLogs.ts";
 
-const line = (said: object) => JSON.stringify({ level: "info", ...said });
+const line = (fields: object) => JSON.stringify({ level: "info", ...fields });
 
 test("a node's log yields the elections that each boot won, and its exits", () => {
   const text = [

@@ -6,10 +6,10 @@ import { leaderStatus } from "../commands/fault/observations.ts";
 const running = { number: 1, process: "runs", marks: [] } as const;
 
 test("a leader that leaves its first requests unanswered is still seen to lead and serve", async () => {
-  const asked = new Set<string | undefined>();
+  const requestedPaths = new Set<string | undefined>();
   const url = await serveHttp((request, response) => {
-    if (asked.has(request.url)) response.end(JSON.stringify(leaderStatus(1, 2)));
-    asked.add(request.url);
+    if (requestedPaths.has(request.url)) response.end(JSON.stringify(leaderStatus(1, 2)));
+    requestedPaths.add(request.url);
   });
   expect(await observeNode({ ...running, url })).toMatchObject({
     status: { role: "leader", term: 2 },

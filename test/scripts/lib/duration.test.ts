@@ -7,9 +7,9 @@ test.for([
   ["90s", 90_000, "+90s"],
   ["120m", 7_200_000, "+2h"],
   ["-2d", -172_800_000, "-2d"],
-] as const)("%s is %i ms, and is shown as %s", ([text, ms, shown]) => {
+] as const)("%s is %i ms, and is shown as %s", ([text, ms, formatted]) => {
   expect(readDuration(text)).toBe(ms);
-  expect(signedDuration(ms)).toBe(shown);
+  expect(signedDuration(ms)).toBe(formatted);
 });
 
 test("0 means no offset", () => {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { describeError } from "../../../scripts/lib/failure.ts";
 
-const failureOf = (act: () => unknown): unknown => {
+const catchError = (act: () => unknown): unknown => {
   try {
     return act();
   } catch (error) {
@@ -13,11 +13,11 @@ const failureOf = (act: () => unknown): unknown => {
 
 test("system error codes are translated into readable messages", () => {
   const file = import.meta.filename;
-  expect(describeError(failureOf(() => readFileSync(join(file, "x"))))).toBe(
+  expect(describeError(catchError(() => readFileSync(join(file, "x"))))).toBe(
     `${join(file, "x")}: a part of that path is a file; expected a folder`,
   );
   const absent = join(import.meta.dirname, "absent");
-  expect(describeError(failureOf(() => readFileSync(absent)))).toBe(
+  expect(describeError(catchError(() => readFileSync(absent)))).toBe(
     `${absent}: there is no such file or folder`,
   );
   const foreign = Object.assign(new Error("kill EPERM"), { code: "EPERM", syscall: "kill" });

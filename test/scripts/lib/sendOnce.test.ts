@@ -1,4 +1,4 @@
-/** Transactions whose answer is lost, and endpoints over their limit, in front of a real chain. */
+/** Transactions whose response is lost, and rate-limited endpoints, in front of a real chain. */
 import { generatePrivateKey } from "viem/accounts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import {
@@ -30,9 +30,9 @@ function failingAfterSend(error: Error): Endpoint {
   return {
     name: "rpc 1",
     async call(method, params) {
-      const answer = await rpc.call(method, params);
-      if (!method.startsWith("eth_send")) return answer;
-      while ((await rpc.call("eth_getTransactionReceipt", [answer])) === null);
+      const response = await rpc.call(method, params);
+      if (!method.startsWith("eth_send")) return response;
+      while ((await rpc.call("eth_getTransactionReceipt", [response])) === null);
       throw error;
     },
   };

@@ -9,12 +9,13 @@ import { patienceMs } from "../../support/patience.ts";
 import { program } from "./program.ts";
 
 const idle = "console.log('up'); setInterval(() => {}, 1000)";
-const deaf = "process.on('SIGTERM', () => {}); console.log('up'); setInterval(() => {}, 1000)";
+const ignoresSigterm =
+  "process.on('SIGTERM', () => {}); console.log('up'); setInterval(() => {}, 1000)";
 const restartCode = 75;
 
-type Watched = { readonly supervisor: Supervisor; readonly lines: string[]; log: string };
+type Fixture = { readonly supervisor: Supervisor; readonly lines: string[]; log: string };
 
-async function supervise({ isUp } = { isUp: true }): Promise<Watched> {
+async function supervise({ isUp } = { isUp: true }): Promise<Fixture> {
   const lines: string[] = [];
   const log = join(temporaryFolder(), "part.log");
   const supervisor = createSupervisor({
@@ -26,89 +27,89 @@ async function supervise({ isUp } = { isUp: true }): Promise<Watched> {
   return { supervisor, lines, log };
 }
 
-async function start({ supervisor, log }: Watched, source: string): Promise<void> {
+async function start({ supervisor, log }: Fixture, source: string): Promise<void> {
   await supervisor.start({ name: "part", command: program(source, log), restartCode });
 }
 
-async function startAndWait(watched: Watched, source: string): Promise<void> {
-  await start(watched, source);
-  expect(await pollUntil(() => readFileSync(watched.log, "utf8").includes("up"), patienceMs)).toBe(
+async function startAndWait(fixture: Fixture, source: string): Promise<void> {
+  await start(fixture, source);
+  expect(await pollUntil(() => readFileSync(fixture.log, "utf8").includes("up"), patienceMs)).toBe(
     true,
   );
 }
 
 test("a service that exits by itself is reported with the end of its log", async () => {
-  const watched = await supervise();
-  await start(watched, "console.error('the disk is on fire'); process.exit(3)");
+  const fixture = await supervise();
+  await start(fixture, "console.error('the disk is on fire'); process.exit(3)");
 
-  expect(await pollUntil(() => watched.lines.length > 0, patienceMs)).toBe(true);
-  expect(watched.lines[0]).toMatch(/^part ended with exit code 3; its log is .*part\.log$/m);
-  expect(watched.lines[0]).toContain("the disk is on fire");
-  expect(() => watched.supervisor.requireRunning("part")).toThrow("the disk is on fire");
+  expect(await pollUntil(() => fixture.lines.length > 0, patienceMs)).toBe(true);
+  expect(fixture.lines[0]).toMatch(/^part ended with exit code 3; its log is .*part\.log$/m);
+  expect(fixture.lines[0]).toContain("the disk is on fire");
+  expect(() => fixture.supervisor.requireRunning("part")).toThrow("the disk is on fire");
 });
 
 test("the restart command of a service is suggested only once the cluster is up", async () => {
-  const watched = await supervise({ isUp: false });
-  const command = program("process.exit(3)", watched.log);
+  const fixture = await supervise({ isUp: false });
+  const command = program("process.exit(3)", fixture.log);
   const revival = "`heal`";
-  await watched.supervisor.start({ name: "part", command, restartCode, restartCommand: revival });
-  await watched.supervisor.ended("part");
-  const requireRunning = () => watched.supervisor.requireRunning("part");
+  await fixture.supervisor.start({ name: "part", command, restartCode, restartCommand: revival });
+  await fixture.supervisor.ended("part");
+  const requireRunning = () => fixture.supervisor.requireRunning("part");
   expect(requireRunning).toThrow("fix that, and start again");
-  watched.supervisor.reportExits();
+  fixture.supervisor.reportExits();
   expect(requireRunning).toThrow("`heal` starts it again");
 });
 
 test("a replaced service is restarted a limited number of times", async () => {
-  const watched = await supervise();
-  await start(watched, `process.exit(${restartCode})`);
+  const fixture = await supervise();
+  await start(fixture, `process.exit(${restartCode})`);
 
-  const gaveUp = () => watched.lines.some((line) => line.includes("exit code 75"));
+  const gaveUp = () => fixture.lines.some((line) => line.includes("exit code 75"));
   expect(await pollUntil(gaveUp, patienceMs)).toBe(true);
-  const restarts = watched.lines.filter((line) => line.includes("starting it again"));
+  const restarts = fixture.lines.filter((line) => line.includes("starting it again"));
   expect(restarts).toHaveLength(5);
 });
 
 test("a service that is stopped on purpose is not reported", async () => {
-  const watched = await supervise();
-  await startAndWait(watched, idle);
-  const [process] = watched.supervisor.processes();
+  const fixture = await supervise();
+  await startAndWait(fixture, idle);
+  const [process] = fixture.supervisor.processes();
 
-  await watched.supervisor.stop(["part"], patienceMs);
+  await fixture.supervisor.stop(["part"], patienceMs);
 
-  expect(watched.lines).toEqual([]);
-  expect(watched.supervisor.processes()).toEqual([]);
+  expect(fixture.lines).toEqual([]);
+  expect(fixture.supervisor.processes()).toEqual([]);
   expect(process === undefined || isRunning(process)).toBe(false);
 });
 
 test("a service that ignores SIGTERM is killed after its grace period", async () => {
-  const watched = await supervise();
-  await startAndWait(watched, deaf);
+  const fixture = await supervise();
+  await startAndWait(fixture, ignoresSigterm);
   const startedMs = performance.now();
 
-  await watched.supervisor.stop(["part"], 300);
+  await fixture.supervisor.stop(["part"], 300);
 
   expect(performance.now() - startedMs).toBeGreaterThanOrEqual(290);
-  expect(watched.supervisor.isRunning("part")).toBe(false);
+  expect(fixture.supervisor.isRunning("part")).toBe(false);
 });
 
 test("a suspended service still receives SIGTERM", async () => {
-  const watched = await supervise();
-  await startAndWait(watched, idle);
-  watched.supervisor.signal("part", "SIGSTOP");
+  const fixture = await supervise();
+  await startAndWait(fixture, idle);
+  fixture.supervisor.signal("part", "SIGSTOP");
 
   // Longer than the test may take, so that SIGKILL cannot be what ends the part.
-  await watched.supervisor.stop(["part"], 3_600_000);
+  await fixture.supervisor.stop(["part"], 3_600_000);
 
-  expect(watched.supervisor.isRunning("part")).toBe(false);
+  expect(fixture.supervisor.isRunning("part")).toBe(false);
 });
 
 test("nothing is started once the supervisor is closed", async () => {
-  const watched = await supervise();
-  watched.supervisor.close();
+  const fixture = await supervise();
+  fixture.supervisor.close();
 
-  await expect(start(watched, idle)).rejects.toThrow("the cluster is stopping");
-  expect(watched.supervisor.processes()).toEqual([]);
+  await expect(start(fixture, idle)).rejects.toThrow("the cluster is stopping");
+  expect(fixture.supervisor.processes()).toEqual([]);
 });
 
 test("a program that is missing is named", async () => {

@@ -1,4 +1,4 @@
-/** What commands get from viem when an endpoint refuses, fails or answers nonsense. */
+/** How viem behaves in commands when an endpoint refuses, fails or returns invalid data. */
 import { encodeErrorResult, parseAbi } from "viem";
 import { expect, test } from "vitest";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -16,14 +16,14 @@ const abi = parseAbi([
 const overLimit = new RpcRefusal(-32_005, "daily request count exceeded", null);
 const reverted = new RpcRefusal(3, "execution reverted", "0x");
 
-/** Gives one answer for each call, and throws those that are errors. */
-function answering(...answers: unknown[]): Endpoint {
+/** Returns one response for each call, and throws the responses that are errors. */
+function fakeEndpoint(...responses: unknown[]): Endpoint {
   return {
     name: "rpc 1",
     async call() {
-      const answer = answers.shift();
-      if (answer instanceof Error) throw answer;
-      return answer;
+      const response = responses.shift();
+      if (response instanceof Error) throw response;
+      return response;
     },
   };
 }
@@ -33,18 +33,20 @@ const count = (rpc: Endpoint) => viemAt(rpc).readContract({ address, abi, functi
 test.each([overLimit, reverted, unreachable("no answer in 10 ms")])(
   "the endpoint's own error is thrown without a retry: $message",
   async (error) => {
-    await expect(count(answering(error, hash))).rejects.toBe(error);
-    await expect(viemAt(answering(error, "0x1")).getGasPrice()).rejects.toBe(error);
+    await expect(count(fakeEndpoint(error, hash))).rejects.toBe(error);
+    await expect(viemAt(fakeEndpoint(error, "0x1")).getGasPrice()).rejects.toBe(error);
   },
 );
 
 test.each([null, "many", {}])(
   "the response %j is rejected with the method's name",
-  async (answer) => {
-    await expect(viemAt(answering(answer)).getGasPrice()).rejects.toThrow(
+  async (response) => {
+    await expect(viemAt(fakeEndpoint(response)).getGasPrice()).rejects.toThrow(
       "rpc 1: the answer to eth_gasPrice cannot be read",
     );
-    await expect(count(answering(answer))).rejects.toThrow("the answer to eth_call cannot be read");
+    await expect(count(fakeEndpoint(response))).rejects.toThrow(
+      "the answer to eth_call cannot be read",
+    );
   },
 );
 
@@ -52,20 +54,22 @@ test("a contract's request for an off-chain lookup is treated as a revert", asyn
   const args = [address, ["data:,0x00"], "0x", "0x00000000", "0x"] as const;
   const data = encodeErrorResult({ abi, errorName: "OffchainLookup", args });
   const refusal = Object.assign(new RpcRefusal(3, "execution reverted", data), { data });
-  await expect(count(answering(refusal, hash))).rejects.toBe(refusal);
+  await expect(count(fakeEndpoint(refusal, hash))).rejects.toBe(refusal);
 });
 
 test("a rate-limit error is not mistaken for a missing contract function", async () => {
-  expect(await hasVersion(answering(reverted), address)).toBe(false);
-  expect(await hasVersion(answering("0x"), address)).toBe(false);
-  await expect(hasVersion(answering(overLimit), address)).rejects.toBe(overLimit);
-  await expect(kmsReader(answering("0x"), address).root()).rejects.toThrow("is not dstack's KMS");
-  await expect(kmsReader(answering(overLimit), address).root()).rejects.toBe(overLimit);
+  expect(await hasVersion(fakeEndpoint(reverted), address)).toBe(false);
+  expect(await hasVersion(fakeEndpoint("0x"), address)).toBe(false);
+  await expect(hasVersion(fakeEndpoint(overLimit), address)).rejects.toBe(overLimit);
+  await expect(kmsReader(fakeEndpoint("0x"), address).root()).rejects.toThrow(
+    "is not dstack's KMS",
+  );
+  await expect(kmsReader(fakeEndpoint(overLimit), address).root()).rejects.toBe(overLimit);
 });
 
 test("a receipt is polled despite endpoint errors, until the timeout", async () => {
   const indexing = new RpcRefusal(-32_000, "transaction indexing is in progress", null);
-  const rpc = answering(indexing, null, { status: "0x1", logs: [] });
+  const rpc = fakeEndpoint(indexing, null, { status: "0x1", logs: [] });
   expect(await waitForReceipt(rpc, hash, 60_000)).toMatchObject({ status: "success" });
-  expect(await waitForReceipt(answering(null), hash, 0)).toBeNull();
+  expect(await waitForReceipt(fakeEndpoint(null), hash, 0)).toBeNull();
 });

@@ -32,7 +32,7 @@ const noFaults: Faults = {
 };
 
 /** A data directory whose cluster runs in this process, or does not run. */
-async function place(isRunning: boolean): Promise<Layout> {
+async function createDataDir(isRunning: boolean): Promise<Layout> {
   const layout = createLayout(temporaryFolder());
   await mkdir(layout.dataDir, { recursive: true });
   const self = identifyProcess(process.pid);
@@ -65,14 +65,14 @@ async function open(
 }
 
 test("a request is executed with its options, and its progress is forwarded", async () => {
-  const layout = await place(true);
-  const asked: unknown[] = [];
+  const layout = await createDataDir(true);
+  const requested: unknown[] = [];
   await open(layout, {
     ...refusing,
-    async leave(number, { onProgress: tell, timeoutMs, forget }) {
-      asked.push({ number, timeoutMs, forget });
-      tell?.("one");
-      tell?.("two");
+    async leave(number, { onProgress: report, timeoutMs, forget }) {
+      requested.push({ number, timeoutMs, forget });
+      report?.("one");
+      report?.("two");
     },
   });
   const lines: string[] = [];
@@ -80,17 +80,17 @@ test("a request is executed with its options, and its progress is forwarded", as
 
   await requestChange(layout, request, (line) => lines.push(line));
 
-  expect(asked).toEqual([{ number: 2, timeoutMs: 5_000, forget: true }]);
+  expect(requested).toEqual([{ number: 2, timeoutMs: 5_000, forget: true }]);
   expect(lines).toEqual(["one", "two"]);
 });
 
 test("a fault is executed, and its result is forwarded", async () => {
-  const layout = await place(true);
-  const asked: FaultRequest[] = [];
+  const layout = await createDataDir(true);
+  const requested: FaultRequest[] = [];
   await open(layout, refusing, {
     ...noFaults,
     execute: async (request) => {
-      asked.push(request);
+      requested.push(request);
       return "node2 killed";
     },
   });
@@ -99,12 +99,12 @@ test("a fault is executed, and its result is forwarded", async () => {
 
   await requestChange(layout, request, (line) => lines.push(line));
 
-  expect(asked).toEqual([request]);
+  expect(requested).toEqual([request]);
   expect(lines).toEqual(["node2 killed"]);
 });
 
 test("the active faults of each node are returned", async () => {
-  const layout = await place(true);
+  const layout = await createDataDir(true);
   const notes = [
     { number: 1, text: "clock +1h", hampers: false },
     { number: 2, text: "cut off", hampers: true },
@@ -114,19 +114,19 @@ test("the active faults of each node are returned", async () => {
 });
 
 test("a rejection reaches the client with its original message", async () => {
-  const layout = await place(true);
+  const layout = await createDataDir(true);
   await open(layout, refusing);
   await expect(requestChange(layout, joinRequest, () => undefined)).rejects.toThrow("no room");
 });
 
 test("nobody but the starter's user can open the socket", async () => {
-  const layout = await place(true);
+  const layout = await createDataDir(true);
   const { path } = await open(layout, refusing);
   expect((await stat(path)).mode & 0o777).toBe(0o600);
 });
 
 test("a socket that a killed starter left behind is replaced", async () => {
-  const layout = await place(true);
+  const layout = await createDataDir(true);
   const { socketDir } = JSON.parse(await readFile(layout.record, "utf8")) as ClusterRecord;
   await writeFile(controlSocket(socketDir), "");
   await open(layout, refusing);
@@ -144,16 +144,16 @@ test.for([
   ['{"kind":"rpc","numbers":[1],"behaviour":"lies"}', "behaviour: Invalid option"],
   ['{"kind":"explode"}', "kind: Invalid"],
 ] as const)("the request %s is refused, and says what was expected", async ([line, expected]) => {
-  const { path } = await open(await place(true), refusing);
+  const { path } = await open(await createDataDir(true), refusing);
   const socket = connect(path);
   socket.write(`${line}\n`);
-  const answer = JSON.parse(await text(socket)) as { kind: string; reason: string };
-  expect(answer.kind).toBe("failed");
-  expect(answer.reason).toContain(expected);
+  const response = JSON.parse(await text(socket)) as { kind: string; reason: string };
+  expect(response.kind).toBe("failed");
+  expect(response.reason).toContain(expected);
 });
 
 test("an overlong request closes the connection", async () => {
-  const { path } = await open(await place(true), refusing);
+  const { path } = await open(await createDataDir(true), refusing);
   const socket = connect(path);
   socket.on("error", () => undefined);
   socket.write("x".repeat(5_000));
@@ -161,13 +161,13 @@ test("an overlong request closes the connection", async () => {
 });
 
 test("the server stops waiting for a change when the client disconnects", async () => {
-  const layout = await place(true);
+  const layout = await createDataDir(true);
   const left = Promise.withResolvers<void>();
   const { path } = await open(layout, {
     ...refusing,
-    join: ({ abandoned, onProgress: tell }) => {
+    join: ({ abandoned, onProgress: report }) => {
       abandoned?.addEventListener("abort", () => left.resolve());
-      tell?.("begun");
+      report?.("begun");
       return left.promise.then(() => 4);
     },
   });
@@ -178,23 +178,23 @@ test("the server stops waiting for a change when the client disconnects", async 
 });
 
 test("the error says so if the starter exits before it responds", async () => {
-  const layout = await place(true);
+  const layout = await createDataDir(true);
   const { socketDir } = JSON.parse(await readFile(layout.record, "utf8")) as ClusterRecord;
   const { createServer } = await import("node:net");
   const server = createServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => server.listen(controlSocket(socketDir), resolve));
   onTestFinished(() => new Promise<void>((resolve) => server.close(() => resolve())));
-  const asked = requestChange(layout, joinRequest, () => undefined);
-  await expect(asked).rejects.toThrow("the starter ended before it answered");
+  const requested = requestChange(layout, joinRequest, () => undefined);
+  await expect(requested).rejects.toThrow("the starter ended before it answered");
 });
 
 test("the error names the start command if no cluster runs", async () => {
   const nowhere = createLayout(temporaryFolder());
   const start = `\`npx dstack-cluster start --data-dir ${nowhere.dataDir}\``;
-  const asked = requestChange(nowhere, joinRequest, () => undefined);
-  await expect(asked).rejects.toThrow(`there is no cluster in ${nowhere.dataDir}; ${start}`);
+  const requested = requestChange(nowhere, joinRequest, () => undefined);
+  await expect(requested).rejects.toThrow(`there is no cluster in ${nowhere.dataDir}; ${start}`);
 
-  const stopped = await place(false);
+  const stopped = await createDataDir(false);
   await expect(requestChange(stopped, joinRequest, () => undefined)).rejects.toThrow(
     `nothing runs on ${stopped.dataDir}; \`npx dstack-cluster start --data-dir`,
   );
@@ -206,7 +206,7 @@ test("the error names the start command if no cluster runs", async () => {
     /the starter of .* is gone, and 1 of its processes run still; `npx dstack-cluster stop/,
   );
 
-  const starting = await place(true);
+  const starting = await createDataDir(true);
   await expect(requestChange(starting, joinRequest, () => undefined)).rejects.toThrow(
     /takes no requests now \(.*ENOENT.*\): it is starting or stopping/,
   );

@@ -1,12 +1,12 @@
-/** How the starter carries out faults, on a fake cluster that only records calls. */
+/** How the starter applies faults, on a fake cluster that only records calls. */
 import { expect, test } from "vitest";
 import type { Faults } from "../../../scripts/local/clusterType.ts";
 import { clonedMark, createFaults } from "../../../scripts/local/control/faults.ts";
 import type { FaultInjection } from "../../../scripts/local/control/injectors.ts";
 import { nodeUrl } from "../commands/fault/observations.ts";
 
-type Struck = Parameters<typeof createFaults>[0];
-type Place = {
+type FakeCluster = Parameters<typeof createFaults>[0];
+type Fixture = {
   readonly faults: Faults;
   /** The calls to it, in order. */
   readonly done: readonly string[];
@@ -14,16 +14,16 @@ type Place = {
 };
 
 /** node2 has left; node3 is down. */
-function place(levers: FaultInjection | null = null): Place {
+function createFixture(levers: FaultInjection | null = null): Fixture {
   const done: string[] = [];
   const reported: string[] = [];
-  const noting =
+  const recordCall =
     (what: string) =>
     async (...details: readonly (string | number)[]) =>
       void done.push([what, ...details].join(" "));
   // No system uses such high process ids.
   const pids = [2 ** 30 + 1, null, null, 2 ** 30 + 4];
-  const cluster: Struck = {
+  const cluster: FakeCluster = {
     nodes: pids.map((pid, position) => ({
       name: `node${position + 1}`,
       url: nodeUrl(position + 1),
@@ -32,12 +32,12 @@ function place(levers: FaultInjection | null = null): Place {
       pid: () => pid,
     })),
     positions: () => [0, 2, 3],
-    kill: noting("signal"),
-    restart: noting("restart"),
-    stopChain: noting("stop chain"),
-    startChain: noting("start chain"),
-    signalAgents: noting("signal agents"),
-    startAgents: noting("start agents"),
+    kill: recordCall("signal"),
+    restart: recordCall("restart"),
+    stopChain: recordCall("stop chain"),
+    startChain: recordCall("start chain"),
+    signalAgents: recordCall("signal agents"),
+    startAgents: recordCall("start agents"),
   };
   const report = (line: string) => void reported.push(line);
   const running = new Set<string>();
@@ -61,11 +61,11 @@ test.for([
   ["pause", 4, "signal 3 SIGSTOP", "node4 paused"],
   ["resume", 4, "signal 3 SIGCONT", "node4 resumed"],
   ["start", 3, "restart 2", "node3 started"],
-] as const)("the fault %s is applied to node %i", async ([act, number, wanted, said]) => {
-  const { faults, done, reported } = place();
-  expect(await faults.execute({ kind: "node-fault", act, number })).toBe(said);
-  expect(done).toEqual([wanted]);
-  expect(reported).toEqual([`fault      ${said}`]);
+] as const)("the fault %s is applied to node %i", async ([act, number, expectedCall, message]) => {
+  const { faults, done, reported } = createFixture();
+  expect(await faults.execute({ kind: "node-fault", act, number })).toBe(message);
+  expect(done).toEqual([expectedCall]);
+  expect(reported).toEqual([`fault      ${message}`]);
 });
 
 test.for([
@@ -73,17 +73,17 @@ test.for([
   ["start-chain", "start chain"],
   ["stop-agents", "signal agents SIGKILL"],
   ["start-agents", "start agents"],
-] as const)("the fault %s is applied to the cluster", async ([act, wanted]) => {
-  const { faults, done } = place();
+] as const)("the fault %s is applied to the cluster", async ([act, expectedCall]) => {
+  const { faults, done } = createFixture();
   await faults.execute({ kind: "part-fault", act });
-  expect(done).toEqual([wanted]);
+  expect(done).toEqual([expectedCall]);
 });
 
 test.for([
   ["kill", 2, "node2 is unknown; expected one of node1, node3, node4"],
   ["kill", 5, "node5 is unknown; expected one of"],
 ] as const)("the fault %s on node %i is rejected", async ([act, number, reason]) => {
-  const { faults, done, reported } = place();
+  const { faults, done, reported } = createFixture();
   await expect(faults.execute({ kind: "node-fault", act, number })).rejects.toThrow(reason);
   expect([...done, ...reported]).toEqual([]);
 });
@@ -91,31 +91,31 @@ test.for([
 test.for([
   ["pause", 3, "node3 does not run"],
   ["start", 1, "node1 runs already"],
-] as const)("the fault %s on node %i changes nothing", async ([act, number, said]) => {
-  const { faults, done } = place();
-  expect(await faults.execute({ kind: "node-fault", act, number })).toBe(said);
+] as const)("the fault %s on node %i changes nothing", async ([act, number, message]) => {
+  const { faults, done } = createFixture();
+  expect(await faults.execute({ kind: "node-fault", act, number })).toBe(message);
   expect(done).toEqual([]);
 });
 
-function notingLevers(pulled: unknown[]): FaultInjection {
+function recordingInjection(applied: unknown[]): FaultInjection {
   return {
     async applyFault(request) {
-      pulled.push(request);
+      applied.push(request);
       return "pulled";
     },
-    clearFaults: async () => void pulled.push("let go"),
+    clearFaults: async () => void applied.push("let go"),
     marksOn: (number) => (number === 4 ? [{ text: "clock +1h", hampers: false }] : []),
     clone: () => ({ program: "node", args: [], env: {}, logFile: "" }),
   };
 }
 
 test("network faults are applied and cleared, only on existing nodes", async () => {
-  const pulled: unknown[] = [];
-  const { faults } = place(notingLevers(pulled));
+  const applied: unknown[] = [];
+  const { faults } = createFixture(recordingInjection(applied));
   const partition = { kind: "partition", numbers: [1, 3], oneWay: false } as const;
   expect(await faults.execute(partition)).toBe("pulled");
   await faults.execute({ kind: "part-fault", act: "let-go" });
-  expect(pulled).toEqual([partition, "let go"]);
+  expect(applied).toEqual([partition, "let go"]);
   await expect(faults.execute({ ...partition, numbers: [2] })).rejects.toThrow("node2 is");
   expect(faults.notes()).toEqual([{ number: 4, text: "clock +1h", hampers: false }]);
 });
@@ -127,7 +127,7 @@ test.for([
 ] as const)(
   "the fault %j names `start --faults` if fault injection is disabled",
   async (request) => {
-    const { faults } = place();
+    const { faults } = createFixture();
     await expect(faults.execute(request)).rejects.toThrow(
       "start it by `npx dstack-cluster start --faults`",
     );
@@ -136,7 +136,7 @@ test.for([
 );
 
 test("a clone is started only once, listed with its node, and stopped", async () => {
-  const { faults, done } = place(notingLevers([]));
+  const { faults, done } = createFixture(recordingInjection([]));
   const clone = { kind: "node-fault", act: "clone", number: 1 } as const;
   await faults.execute(clone);
   expect(faults.notes()).toContainEqual({ number: 1, ...clonedMark });

@@ -10,7 +10,7 @@ const leaderless = "no active leader is known; it waits for members in slot 1";
 
 test("the start keeps waiting while any node is reading its snapshot", async () => {
   let read = 0;
-  const cluster = await clusterOf([
+  const cluster = await startFakeCluster([
     () => (read < 100 ? leaderless : null),
     () => (read < 100 ? `it waits for its snapshot, of which ${read++} % is read` : null),
   ]);
@@ -19,7 +19,7 @@ test("the start keeps waiting while any node is reading its snapshot", async () 
 });
 
 test("the start times out once no node makes progress with its snapshot", async () => {
-  const cluster = await clusterOf([
+  const cluster = await startFakeCluster([
     () => leaderless,
     () => "it waits for its snapshot, of which 5 % is read",
   ]);
@@ -35,12 +35,12 @@ test.each([
   [leaderless, "is starting, and waits for members in slot 1"],
   ["the node is starting: it waits for its chain", "is starting, and waits for its chain"],
   ["the disk is full", "the disk is full"],
-])("a slow start reports the reason %j as %j", (reason, told) => {
-  expect(describeStarting(reason)).toBe(told);
+])("a slow start reports the reason %j as %j", (reason, expected) => {
+  expect(describeStarting(reason)).toBe(expected);
 });
 
 test("the start's timeout grows with the number of confirmations", async () => {
-  const cluster = await clusterOf([]);
+  const cluster = await startFakeCluster([]);
   const slow = (CONFIRMATIONS: string) => {
     const record = () => ({ ...cluster.record(), blockTimeSeconds: 12 });
     return blockDelayMs({ record, nodeEnvironment: { CONFIRMATIONS } });
@@ -51,7 +51,7 @@ test("the start's timeout grows with the number of confirmations", async () => {
 });
 
 /** Starts nodes that only report their health: the reason why each does not serve, or null. */
-async function clusterOf(reasons: readonly (() => string | null)[]) {
+async function startFakeCluster(reasons: readonly (() => string | null)[]) {
   const basePort = await findBasePort(reasons.length);
   const context = await prepare({
     dataDir: temporaryFolder(),
@@ -62,11 +62,11 @@ async function clusterOf(reasons: readonly (() => string | null)[]) {
     await context.update({ supervisor: null });
     context.release();
   });
-  for (const [position, reasonOf] of reasons.entries()) {
-    const server = createServer((_, answer) => {
-      const detail = reasonOf();
-      answer.statusCode = detail === null ? 200 : 503;
-      answer.end(JSON.stringify({ detail }));
+  for (const [position, getReason] of reasons.entries()) {
+    const server = createServer((_, response) => {
+      const detail = getReason();
+      response.statusCode = detail === null ? 200 : 503;
+      response.end(JSON.stringify({ detail }));
     });
     await new Promise<void>((resolve) => {
       server.listen(getNodePorts(basePort, position + 1).http, host, resolve);

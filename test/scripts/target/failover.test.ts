@@ -77,13 +77,13 @@ test("only a temporary failure is waited for", async () => {
 
 test("a request without a time limit moves on from a paused member", async () => {
   const members = [await paused(), await healthy()];
-  const answered = await createFailover(members).send((member, signal) =>
+  const respondingMember = await createFailover(members).send((member, signal) =>
     fetch(member, { signal }).then(
       () => member,
       (error: unknown) => Promise.reject(failure(String(error))),
     ),
   );
-  expect(answered).toBe(members[1]);
+  expect(respondingMember).toBe(members[1]);
 });
 
 test("a stream stays at an unhealthy member until another one is healthy", async () => {

@@ -32,10 +32,10 @@ test("the error for a missing cluster mentions Compose only if Compose was searc
 });
 
 test("store uses the first healthy member of a list", async () => {
-  const asked: string[] = [];
+  const contacted: string[] = [];
   async function startMember(name: string, health: number): Promise<string> {
     const server = createServer(({ url }, response) => {
-      if (url !== "/health") asked.push(name);
+      if (url !== "/health") contacted.push(name);
       response.writeHead(url === "/health" ? health : 400).end("{}");
     });
     return `http://127.0.0.1:${await listenLocally(server)}`;
@@ -43,5 +43,5 @@ test("store uses the first healthy member of a list", async () => {
   const members = [await startMember("unhealthy", 503), await startMember("healthy", 200)];
   const file = join(temporaryFolder(), "keys.jsonl");
   await expect(store(["save", file, "--cluster", members.join(",")])).rejects.toThrow();
-  expect(new Set(asked)).toEqual(new Set(["healthy"]));
+  expect(new Set(contacted)).toEqual(new Set(["healthy"]));
 });

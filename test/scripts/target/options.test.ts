@@ -79,10 +79,12 @@ test.each(["login", "admission", "verify", "connect"])(
 
 test("verify takes its target from --url, --cluster or --contract", async () => {
   const { url } = await startMember();
-  const chainOf = (target: string) => `expected --rpc URL, the chain of ${target}:`;
-  await expect(run("verify", "--url", url)).rejects.toThrow(chainOf(url));
-  await expect(run("verify", "--cluster", `${unreachable},${url}`)).rejects.toThrow(chainOf(url));
-  await expect(run("verify", "--contract", contract)).rejects.toThrow(chainOf(contract));
+  const missingRpcMessage = (target: string) => `expected --rpc URL, the chain of ${target}:`;
+  await expect(run("verify", "--url", url)).rejects.toThrow(missingRpcMessage(url));
+  await expect(run("verify", "--cluster", `${unreachable},${url}`)).rejects.toThrow(
+    missingRpcMessage(url),
+  );
+  await expect(run("verify", "--contract", contract)).rejects.toThrow(missingRpcMessage(contract));
 });
 
 test("job and deployment refuse a member of another contract", async () => {

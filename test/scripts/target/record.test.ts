@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { readRecord } from "../../../scripts/target/record.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
-/** As commit d805584 wrote it, but for the folder. */
+/** As commit d805584 wrote it, except for the folder. */
 const first = `{
   "format": 2,
   "nodes": [
@@ -28,7 +28,7 @@ const first = `{
 }
 `;
 
-function written(text: string): string {
+function writeRecordFile(text: string): string {
   const directory = temporaryFolder();
   const path = join(directory, "cluster.json");
   writeFileSync(path, text);
@@ -36,10 +36,10 @@ function written(text: string): string {
 }
 
 test("the first release's record of a cluster is read", () => {
-  expect(readRecord(written(first))).toEqual({ ...JSON.parse(first), tls: false });
+  expect(readRecord(writeRecordFile(first))).toEqual({ ...JSON.parse(first), tls: false });
 });
 
 test("a record of another format is rejected with advice", () => {
-  const path = written(first.replace('"format": 2', '"format": 3'));
+  const path = writeRecordFile(first.replace('"format": 2', '"format": 3'));
   expect(() => readRecord(path)).toThrow(`${path} is of format 3`);
 });

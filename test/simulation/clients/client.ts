@@ -9,7 +9,7 @@ import type { Term } from "../../../node/src/consensus/state/ids.ts";
 import type { Operation } from "../../../scripts/lab/chaos/judge/linearizability.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 
-export type Answer<Output> =
+export type CallResponse<Output> =
   | {
       readonly kind: "value";
       readonly value: Output;
@@ -20,17 +20,17 @@ export type Answer<Output> =
   /** The service refused the call, and would refuse it again. */
   | { readonly kind: "refused" };
 
-type Settled<Output> = Exclude<Answer<Output>, { kind: "declined" }>;
+type Settled<Output> = Exclude<CallResponse<Output>, { kind: "declined" }>;
 
 /** The next call. Calls without a key are not retried: it does not matter if they never happened. */
-export type Wanted<Input> = { readonly input: Input; readonly key: string | null };
+export type NextCall<Input> = { readonly input: Input; readonly key: string | null };
 
 /** Sends a call to a member. `reply` is called at most once. */
 export type Submit<Input, Output> = (call: {
   readonly site: number;
   readonly operation: Input;
   readonly key: string | null;
-  readonly reply: (answer: Answer<Output>) => void;
+  readonly reply: (response: CallResponse<Output>) => void;
 }) => void;
 
 export type ClientOptions<Input, Output> = {
@@ -40,14 +40,14 @@ export type ClientOptions<Input, Output> = {
   readonly patienceMs: number;
   readonly random: Random;
   /** @param call the number of the call, from 1 */
-  readonly draw: (call: number) => Wanted<Input>;
+  readonly draw: (call: number) => NextCall<Input>;
   readonly submit: Submit<Input, Output>;
   readonly after: (delayMs: number, run: () => void) => void;
   /** Orders events: each value is returned only once. */
   readonly moment: () => number;
-  /** Called for each answer, even if it comes too late. */
-  readonly told: (key: string | null, answer: Answer<Output>) => void;
-  readonly answered: (input: Input, answer: Settled<Output>) => void;
+  /** Called for each response, even if it comes too late. */
+  readonly told: (key: string | null, response: CallResponse<Output>) => void;
+  readonly answered: (input: Input, response: Settled<Output>) => void;
 };
 
 export type Client<Input = unknown, Output = unknown> = {
@@ -61,7 +61,7 @@ export type Client<Input = unknown, Output = unknown> = {
   refusedKeys(): readonly string[];
 };
 
-type Attempt<Input> = Wanted<Input> & {
+type Attempt<Input> = NextCall<Input> & {
   readonly invoked: number;
   doubtful: boolean;
   settled: boolean;
@@ -93,40 +93,40 @@ export function createClient<Input, Output>(
       site: random.pick(sites()),
       operation: call.input,
       key: call.key,
-      reply(answer) {
-        options.told(call.key, answer);
+      reply(response) {
+        options.told(call.key, response);
         if (answered || call.settled) return;
         answered = true;
-        if (answer.kind === "declined") onDeclined(call);
-        else settle(call, answer);
+        if (response.kind === "declined") onDeclined(call);
+        else settle(call, response);
       },
     });
     after(patienceMs, () => {
       if (answered || call.settled) return;
       answered = true;
       call.doubtful = true;
-      if (call.key === null) rest(call);
+      if (call.key === null) finishCall(call);
       else attempt(call);
     });
   }
 
-  function settle(call: Attempt<Input>, answer: Settled<Output>): void {
+  function settle(call: Attempt<Input>, response: Settled<Output>): void {
     const { input, invoked } = call;
-    if (answer.kind === "value") {
-      history.push({ input, output: answer.value, invoked, returned: moment() });
+    if (response.kind === "value") {
+      history.push({ input, output: response.value, invoked, returned: moment() });
     }
-    options.answered(input, answer);
-    rest(call);
+    options.answered(input, response);
+    finishCall(call);
   }
 
   function onDeclined(call: Attempt<Input>): void {
     const givesUp = !call.doubtful && random.chance(0.3);
     if (givesUp && call.key !== null) refusedKeys.push(call.key);
-    if (givesUp || call.key === null) rest(call);
+    if (givesUp || call.key === null) finishCall(call);
     else thenAfter(1, () => attempt(call));
   }
 
-  function rest(call: Attempt<Input>): void {
+  function finishCall(call: Attempt<Input>): void {
     call.settled = true;
     thenAfter(2, next);
   }
@@ -138,13 +138,13 @@ export function createClient<Input, Output>(
     },
     busy: () => current !== null && !current.settled,
     completed: () => history.length,
-    history: () => (current === null ? history : [...history, ...unanswered(current)]),
+    history: () => (current === null ? history : [...history, ...toPendingOperations(current)]),
     refusedKeys: () => refusedKeys,
   };
 }
 
 /** An unanswered command may have happened or not. An unanswered read does not matter. */
-function unanswered<Input>({
+function toPendingOperations<Input>({
   input,
   key,
   invoked,

@@ -6,17 +6,17 @@ import {
 } from "../../../node/src/consensus/replication/reads.ts";
 import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
 import type { CounterInput } from "../../../scripts/lab/chaos/judge/counterModel.ts";
-import type { CallAnswer } from "../process/calls.ts";
+import type { CallResult } from "../process/calls.ts";
 import type { Process } from "../process/process.ts";
-import { isAstray } from "../world/host.ts";
+import { hasMadeUpLog } from "../world/host.ts";
 import type { World } from "../world/world.ts";
-import type { Answer, Submit } from "./client.ts";
+import type { CallResponse, Submit } from "./client.ts";
 
 type Call<Input, Output> = Parameters<Submit<Input, Output>>[0];
 const clientSite = -1;
 
 /** A service as members offer it to clients. */
-export type Door<Input, Output> = {
+export type ServiceAdapter<Input, Output> = {
   /** The request to the leader; null for calls that only read. */
   readonly request: (input: Input, key: string | null) => Uint8Array | null;
   readonly output: (input: Input, result: string) => Output;
@@ -24,7 +24,7 @@ export type Door<Input, Output> = {
   readonly read: (process: Process, input: Input) => Output;
 };
 
-export const counterDoor: Door<CounterInput, number> = {
+export const counterAdapter: ServiceAdapter<CounterInput, number> = {
   request: (input, key) => (input.kind === "read" ? null : encodeIncrement(input.by, key)),
   output: (_input, result) => Number(result),
   read: ({ applied }) => applied.count(),
@@ -32,27 +32,27 @@ export const counterDoor: Door<CounterInput, number> = {
 
 export function submitTo<Input, Output>(
   world: World,
-  door: Door<Input, Output>,
+  adapter: ServiceAdapter<Input, Output>,
 ): Submit<Input, Output> {
   return (call) => {
     const { network, hosts, random } = world;
     const host = hosts[call.site];
-    // A process on a made-up log does answer, but only a receipt would show this. The simulation ignores its clients.
+    // A process on a made-up log does respond, but only a receipt would show this. The simulation ignores its clients.
     const isReal = ({ disk, replica }: Process) =>
-      host === undefined || !isAstray(host, disk, replica());
+      host === undefined || !hasMadeUpLog(host, disk, replica());
     const processes = (host?.processes ?? []).filter(isReal);
     if (processes.length === 0) return;
     // Hosts may route clients to any process of the member.
     const process = random.pick(processes);
-    const reply = (answer: Answer<Output>) => {
+    const reply = (onResult: CallResponse<Output>) => {
       // It may have switched to a made-up log since the call.
       if (!isReal(process)) return;
       network.carryOnce({ from: call.site, to: clientSite, key: `${process.name}>client` }, () =>
-        call.reply(answer),
+        call.reply(onResult),
       );
     };
     network.carryOnce({ from: clientSite, to: call.site, key: `client>${process.name}` }, () => {
-      if (process.alive() && !process.paused()) serve(world, door, process, { ...call, reply });
+      if (process.alive() && !process.paused()) serve(world, adapter, process, { ...call, reply });
     });
   };
 }
@@ -60,7 +60,7 @@ export function submitTo<Input, Output>(
 /**
  * Clients call the members that the contract lists. While there are faults, they also know other sites from before.
  */
-export function sitesToAsk({ hosts, calm, chain }: World): readonly number[] {
+export function listCallableSites({ hosts, calm, chain }: World): readonly number[] {
   const { roster } = chain.head();
   const open = hosts.filter(({ purpose, processes, member }) =>
     calm.now
@@ -72,17 +72,17 @@ export function sitesToAsk({ hosts, calm, chain }: World): readonly number[] {
 
 function serve<Input, Output>(
   world: World,
-  door: Door<Input, Output>,
+  adapter: ServiceAdapter<Input, Output>,
   process: Process,
   call: Call<Input, Output>,
 ): void {
-  const answer = (given: CallAnswer) => finish(door, process, call, given);
-  const request = door.request(call.operation, call.key);
+  const onResult = (result: CallResult) => finish(adapter, process, call, result);
+  const request = adapter.request(call.operation, call.key);
   if (process.replica().leadership?.stage === "active") {
-    ask(process, request, answer);
+    submitToLeader(process, request, onResult);
     return;
   }
-  const leader = leaderOf(world, process);
+  const leader = findLeader(world, process);
   if (leader === null) {
     call.reply({ kind: "declined" });
     return;
@@ -90,8 +90,8 @@ function serve<Input, Output>(
   const { network } = world;
   const there = { from: process.site, to: leader.site, key: `${process.name}>${leader.name}` };
   const back = { from: leader.site, to: process.site, key: `${leader.name}>${process.name}` };
-  const respond = (given: CallAnswer) =>
-    network.carryOnce(back, () => process.alive() && answer(given));
+  const respond = (result: CallResult) =>
+    network.carryOnce(back, () => process.alive() && onResult(result));
   const confirmedTerm =
     request === null ? termToConfirm(process.replica(), leader.boot) : undefined;
   network.carryOnce(there, () => {
@@ -99,49 +99,49 @@ function serve<Input, Output>(
     const ready = leader.paused()
       ? null
       : confirmedReadIndex(leader.replica(), process.boot, confirmedTerm);
-    if (ready === null) ask(leader, request, respond);
+    if (ready === null) submitToLeader(leader, request, respond);
     else respond({ kind: "readable", ...ready });
   });
 }
 
-function leaderOf({ processOf }: World, process: Process): Process | null {
+function findLeader({ processOf }: World, process: Process): Process | null {
   const { following } = process.replica();
   if (following === null || !following.active) return null;
   return processOf.get(following.leader.bootKey) ?? null;
 }
 
-function ask(
+function submitToLeader(
   leader: Process,
   request: Uint8Array | null,
-  answer: (given: CallAnswer) => void,
+  onResult: (result: CallResult) => void,
 ): void {
-  const ticket = leader.calls.open(answer);
+  const ticket = leader.calls.open(onResult);
   if (request === null) leader.input({ kind: "read", tickets: [ticket] });
   else leader.input({ kind: "propose", wallMs: 0, commands: [{ ticket, payload: request }] });
 }
 
 /** Answers a read from the called member's own state, once it has applied enough entries. */
 function finish<Input, Output>(
-  door: Door<Input, Output>,
+  adapter: ServiceAdapter<Input, Output>,
   process: Process,
   { operation, reply }: Call<Input, Output>,
-  given: CallAnswer,
+  result: CallResult,
 ): void {
-  switch (given.kind) {
+  switch (result.kind) {
     case "declined":
     case "refused":
-      reply({ kind: given.kind });
+      reply({ kind: result.kind });
       return;
     case "applied":
-      reply({ ...given, kind: "value", value: door.output(operation, given.result) });
+      reply({ ...result, kind: "value", value: adapter.output(operation, result.result) });
       return;
     case "readable":
-      process.calls.whenApplied(given.index, () => {
-        const value = door.read(process, operation);
-        reply({ kind: "value", value, index: given.index, term: given.term });
+      process.calls.whenApplied(result.index, () => {
+        const value = adapter.read(process, operation);
+        reply({ kind: "value", value, index: result.index, term: result.term });
       });
       return;
     default:
-      given satisfies never;
+      result satisfies never;
   }
 }

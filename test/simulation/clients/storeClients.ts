@@ -36,11 +36,11 @@ import {
 } from "../../../scripts/lab/chaos/judge/storeHistory.ts";
 import { Violation } from "../oracle/violation.ts";
 import type { Process } from "../process/process.ts";
-import { isAstray } from "../world/host.ts";
+import { hasMadeUpLog } from "../world/host.ts";
 import { every, type World } from "../world/world.ts";
-import { type Client, createClient, type Wanted } from "./client.ts";
-import { type Door, sitesToAsk, submitTo } from "./gateway.ts";
-import { clockFrom, surroundingsOf } from "./surroundings.ts";
+import { type Client, createClient, type NextCall } from "./client.ts";
+import { listCallableSites, type ServiceAdapter, submitTo } from "./gateway.ts";
+import { createEventCounter, createSharedClientOptions } from "./surroundings.ts";
 
 export type StoreClients = {
   readonly clients: readonly Client[];
@@ -49,32 +49,32 @@ export type StoreClients = {
 };
 
 const watchCount = 2;
-const once = "a watch tells each revision once, in order, and whole";
+const watchInvariant = "a watch tells each revision once, in order, and whole";
 
 export function createStoreClients(world: World): StoreClients {
   const { storeClientCount } = world.scenario;
   if (storeClientCount === 0) return { clients: [], judge: () => undefined };
   const changes = createChanges();
-  for (let nth = 0; nth < watchCount; nth += 1) follow(world, changes, nth);
-  const moment = clockFrom(0);
+  for (let nth = 0; nth < watchCount; nth += 1) startWatch(world, changes, nth);
+  const moment = createEventCounter(0);
   const transacting = Array.from({ length: storeClientCount }, (_, nth) =>
-    createTransacting(world, nth, moment),
+    createTransactionClient(world, nth, moment),
   );
   const leases: Lease[] = [];
-  const leasing = createLeasing(world, leases, moment);
+  const leasing = createLeaseClient(world, leases, moment);
   return {
     clients: [...transacting, leasing],
     judge() {
-      readThrough(world, changes);
+      checkKeptHistory(world, changes);
       const refused = new Set(transacting.flatMap((client) => client.refusedKeys()));
       const operations = transacting.flatMap((client) => client.history());
-      const wrong = findStoreViolations({
+      const violations = findStoreViolations({
         prefix,
         operations,
         refused,
         observed: changes.observed,
       });
-      expectNone("client histories are linearizable", wrong);
+      expectNone("client histories are linearizable", violations);
       // The last leader took office long before this, and restarted each lease with its full time.
       const endedBy = world.queue.nowMs() - 50 * world.scenario.heartbeatMs;
       expectNone(
@@ -85,12 +85,12 @@ export function createStoreClients(world: World): StoreClients {
   };
 }
 
-function expectNone(invariant: string, wrong: readonly string[]): void {
-  if (wrong[0] !== undefined) throw new Violation(invariant, wrong[0]);
+function expectNone(invariant: string, violations: readonly string[]): void {
+  if (violations[0] !== undefined) throw new Violation(invariant, violations[0]);
 }
 
 /** Encodes one call of etcd's API for the leader. */
-function asked<Request>(
+function encodeCall<Request>(
   service: EtcdCommand,
   of: Message<Request>,
   request: Partial<Request>,
@@ -100,24 +100,24 @@ function asked<Request>(
   return encodeRequest({ caller: "client", service, idempotencyKey, command });
 }
 
-const readOut = <Response>(of: Message<Response>, result: string): Response =>
+const decodeResult = <Response>(of: Message<Response>, result: string): Response =>
   decode(of, Buffer.from(result, "latin1"));
 
-const transactions: Door<Transaction, Answered> = {
+const transactions: ServiceAdapter<Transaction, Answered> = {
   request: (input, key) =>
-    key === null ? null : asked("etcd/txn", schema.txnRequest, toTxnRequest(input), key),
-  output: (_input, result) => toTransactionResult(readOut(schema.txnResponse, result)),
+    key === null ? null : encodeCall("etcd/txn", schema.txnRequest, toTxnRequest(input), key),
+  output: (_input, result) => toTransactionResult(decodeResult(schema.txnResponse, result)),
   read({ applied }, input) {
     return applied.read(({ data }, at) => {
       const reading: ReadView = { data, revision: at.data, compacted: at.compacted };
-      const answer = finish(txn(createReadExecutor(reading, allRights), toTxnRequest(input)));
+      const response = finish(txn(createReadExecutor(reading, allRights), toTxnRequest(input)));
       const header = create(schema.header, { revision: at.data });
-      return toTransactionResult({ ...answer, header });
+      return toTransactionResult({ ...response, header });
     });
   },
 };
 
-function createTransacting(
+function createTransactionClient(
   world: World,
   nth: number,
   moment: () => number,
@@ -125,7 +125,7 @@ function createTransacting(
   const random = world.random.fork(200 + nth);
   let seen: readonly StoredKey[] = [];
   return createClient<Transaction, Answered>({
-    ...surroundingsOf(world),
+    ...createSharedClientOptions(world),
     random,
     moment,
     draw(call) {
@@ -133,11 +133,11 @@ function createTransacting(
       return { input, key: input.puts.length === 0 ? null : input.id };
     },
     submit: submitTo(world, transactions),
-    answered(input, answer) {
-      if (answer.kind === "refused")
+    answered(input, response) {
+      if (response.kind === "refused")
         throw new Violation("a transaction is never refused", input.id);
-      seen = answer.value.held;
-      if (input.puts.length > 0) world.oracle.acknowledged(answer.index, answer.term);
+      seen = response.value.held;
+      if (input.puts.length > 0) world.oracle.acknowledged(response.index, response.term);
     },
   });
 }
@@ -151,38 +151,39 @@ type LeaseCall = {
 /** Seconds left for the lease; 0 if it is gone. */
 type Ttl = number;
 
-const keysOf = ({ id }: LeaseCall) => ["a", "b"].map((name) => toBytes(`lease/${id}/${name}`));
+const listLeaseKeys = ({ id }: LeaseCall) =>
+  ["a", "b"].map((name) => toBytes(`lease/${id}/${name}`));
 
-const leaseDoor: Door<LeaseCall, Ttl> = {
+const leaseAdapter: ServiceAdapter<LeaseCall, Ttl> = {
   request(call, key) {
     const { kind, id: ID, ttl: TTL } = call;
     if (kind === "grant") {
-      return asked("etcd/lease-grant", schema.leaseGrantRequest, { ID, TTL }, key);
+      return encodeCall("etcd/lease-grant", schema.leaseGrantRequest, { ID, TTL }, key);
     }
     if (kind === "keep-alive") {
-      return asked("etcd/lease-keep-alive", schema.leaseKeepAliveRequest, { ID }, key);
+      return encodeCall("etcd/lease-keep-alive", schema.leaseKeepAliveRequest, { ID }, key);
     }
-    const success = keysOf(call).map((name) =>
+    const success = listLeaseKeys(call).map((name) =>
       create(schema.requestOp, {
         request_put: create(schema.putRequest, { key: name, lease: ID }),
       }),
     );
-    return asked("etcd/txn", schema.txnRequest, { success }, key);
+    return encodeCall("etcd/txn", schema.txnRequest, { success }, key);
   },
   output: ({ kind, ttl }, result) =>
-    kind === "keep-alive" ? readOut(schema.leaseKeepAliveResponse, result).TTL : ttl,
+    kind === "keep-alive" ? decodeResult(schema.leaseKeepAliveResponse, result).TTL : ttl,
   read: () => {
     throw new Error("a lease is not asked for at a follower");
   },
 };
 
 /** Grants a lease, attaches keys to it, keeps it alive for a while, and lets it expire. */
-function createLeasing(world: World, leases: Lease[], moment: () => number): Client {
+function createLeaseClient(world: World, leases: Lease[], moment: () => number): Client {
   const { queue, scenario } = world;
   const random = world.random.fork(300);
   const ttl = Math.ceil((40 * scenario.heartbeatMs) / 1_000);
   let current: LeaseCall | null = null;
-  let askedMs = 0;
+  let requestedMs = 0;
   let keptUntil = 0;
   let renewals = 0;
 
@@ -191,38 +192,38 @@ function createLeasing(world: World, leases: Lease[], moment: () => number): Cli
     return { ...current, kind: current.kind === "grant" ? "attach" : "keep-alive" };
   }
 
-  function letGo(held: LeaseCall): void {
-    leases.push({ name: `lease ${held.id}`, keys: keysOf(held), keptUntil });
+  function releaseLease(held: LeaseCall): void {
+    leases.push({ name: `lease ${held.id}`, keys: listLeaseKeys(held), keptUntil });
     current = null;
   }
 
   return createClient<LeaseCall, Ttl>({
-    ...surroundingsOf(world),
-    // Renews the lease before it expires, unless nobody answers.
+    ...createSharedClientOptions(world),
+    // Renews the lease before it expires, unless nobody responds.
     thinkMs: () => ttl * 300,
     random,
     moment,
-    draw(call): Wanted<LeaseCall> {
+    draw(call): NextCall<LeaseCall> {
       const input = next(call);
-      askedMs = queue.nowMs();
+      requestedMs = queue.nowMs();
       return { input, key: input.kind === "keep-alive" ? null : `lease-${input.kind}-${call}` };
     },
-    submit: submitTo(world, leaseDoor),
-    answered(input, answer) {
-      if (answer.kind === "refused") {
+    submit: submitTo(world, leaseAdapter),
+    answered(input, response) {
+      if (response.kind === "refused") {
         // The lease expired before keys were attached to it.
         current = null;
         return;
       }
-      if (answer.value === 0) {
-        letGo(input);
+      if (response.value === 0) {
+        releaseLease(input);
         return;
       }
-      if (input.kind !== "attach") keptUntil = askedMs + ttl * 1_000;
+      if (input.kind !== "attach") keptUntil = requestedMs + ttl * 1_000;
       if (input.kind === "attach") renewals = random.integer(0, 8);
       if (input.kind === "keep-alive") renewals -= 1;
       current = input;
-      if (input.kind !== "grant" && renewals <= 0) letGo(input);
+      if (input.kind !== "grant" && renewals <= 0) releaseLease(input);
     },
   });
 }
@@ -232,40 +233,40 @@ const wholeStore = {
   intervals: [{ from: toBytes(""), to: null }],
 };
 
-/** Watches all keys: asks its member for new events twice per heartbeat. */
-function follow(world: World, changes: Changes, nth: number): void {
+/** Watches all keys: polls its member for new events twice per heartbeat. */
+function startWatch(world: World, changes: Changes, nth: number): void {
   const { queue, hosts, scenario, calm } = world;
   const random = world.random.fork(400 + nth);
   const follower = changes.follow(`watch ${nth}`, firstRevision);
   let at: Process | undefined;
   every(world, scenario.heartbeatMs / 2, () => {
     if (at?.alive() !== true || random.chance(0.05)) {
-      at = hosts[random.pick(sitesToAsk(world))]?.processes.at(-1);
+      at = hosts[random.pick(listCallableSites(world))]?.processes.at(-1);
     }
     if (at === undefined || at.paused() || !isReal(world, at)) return true;
-    const events = nextAt(at, follower.lastRevision());
+    const events = readNextEvents(at, follower.lastRevision());
     // Losing events also breaks the connection.
     if (!calm.now && random.chance(0.05)) at = undefined;
     else follower.addEvents(events, queue.nowMs());
-    expectNone(once, changes.wrong);
+    expectNone(watchInvariant, changes.wrong);
     return true;
   });
 }
 
 /** Checks the history that each member has kept, across any number of snapshots. */
-function readThrough({ hosts, queue }: World, changes: Changes): void {
+function checkKeptHistory({ hosts, queue }: World, changes: Changes): void {
   for (const process of hosts.flatMap(({ processes }) => processes)) {
     const follower = changes.follow(process.name, firstRevision);
     for (;;) {
-      const events = nextAt(process, follower.lastRevision());
+      const events = readNextEvents(process, follower.lastRevision());
       if (events.length === 0) break;
       follower.addEvents(events, queue.nowMs());
     }
   }
-  expectNone(once, changes.wrong);
+  expectNone(watchInvariant, changes.wrong);
 }
 
-function nextAt({ applied }: Process, seen: number): readonly Event[] {
+function readNextEvents({ applied }: Process, seen: number): readonly Event[] {
   return applied.read((store, at) =>
     (
       finish(collectEvents({ ...wholeStore, seen }, { data: store.data, revision: at.data }))
@@ -276,5 +277,5 @@ function nextAt({ applied }: Process, seen: number): readonly Event[] {
 
 function isReal({ hosts }: World, { site, disk, replica }: Process): boolean {
   const host = hosts[site];
-  return host !== undefined && !isAstray(host, disk, replica());
+  return host !== undefined && !hasMadeUpLog(host, disk, replica());
 }

@@ -2,31 +2,31 @@
 
 import { Violation } from "../oracle/violation.ts";
 import type { World } from "../world/world.ts";
-import type { Answer, ClientOptions } from "./client.ts";
-import { sitesToAsk } from "./gateway.ts";
+import type { CallResponse, ClientOptions } from "./client.ts";
+import { listCallableSites } from "./gateway.ts";
 
-type Surroundings = Pick<
+type SharedClientOptions = Pick<
   ClientOptions<unknown, unknown>,
   "sites" | "thinkMs" | "patienceMs" | "after" | "told"
 >;
 
-export function surroundingsOf(world: World): Surroundings {
+export function createSharedClientOptions(world: World): SharedClientOptions {
   const { scenario, queue, calm } = world;
   const first = new Map<string, string>();
   return {
-    sites: () => sitesToAsk(world),
+    sites: () => listCallableSites(world),
     thinkMs: () => scenario.thinkMs * (calm.clientsSlowed ? 4 : 1),
     patienceMs: scenario.heartbeatMs * 20,
     after: queue.after,
-    told(key, answer) {
-      if (key !== null && answer.kind === "value") checkSame(first, key, answer);
+    told(key, response) {
+      if (key !== null && response.kind === "value") checkSame(first, key, response);
     },
   };
 }
 
-/** Checks that a key always gets the same answer, from any member. */
-function checkSame(first: Map<string, string>, key: string, answer: Answer<unknown>): void {
-  const text = JSON.stringify(answer);
+/** Checks that a key always gets the same response, from any member. */
+function checkSame(first: Map<string, string>, key: string, response: CallResponse<unknown>): void {
+  const text = JSON.stringify(response);
   const earlier = first.get(key) ?? text;
   first.set(key, earlier);
   if (earlier === text) return;
@@ -34,7 +34,7 @@ function checkSame(first: Map<string, string>, key: string, answer: Answer<unkno
 }
 
 /** Orders events: each value is returned only once. */
-export function clockFrom(first: number): () => number {
+export function createEventCounter(first: number): () => number {
   let moments = first;
   return () => {
     moments += 1;

@@ -60,7 +60,7 @@ export function emptyLedger(genesisSize: number, digest: Digest): Ledger {
   };
 }
 
-export function viewOf(ledger: Ledger, confirmed: boolean): ContractView {
+export function toContractView(ledger: Ledger, confirmed: boolean): ContractView {
   const { mandate, leader, roster, genesisSize, coldMandate, beginnings } = ledger;
   const seated = roster.members.map(({ id }) => id);
   return {
@@ -100,6 +100,6 @@ export function isInGoodStanding(ledger: Ledger, member: MemberId): boolean {
   return isSeated(ledger, member) && !ledger.revoked.has(member);
 }
 
-export function quorumOf({ roster }: Ledger): number {
+export function getQuorumSize({ roster }: Ledger): number {
   return quorumSize(roster.members.length);
 }

@@ -9,7 +9,14 @@ import {
   noHash,
 } from "../../../node/src/consensus/state/ids.ts";
 import { createRoster } from "../../../node/src/consensus/state/roster.ts";
-import { begin, type Call, isInGoodStanding, type Ledger, quorumOf, startTerm } from "./ledger.ts";
+import {
+  begin,
+  type Call,
+  getQuorumSize,
+  isInGoodStanding,
+  type Ledger,
+  startTerm,
+} from "./ledger.ts";
 import { dropPending, withoutSeat, withSeat } from "./roster.ts";
 
 type Signatures = readonly { readonly member: MemberId; readonly signature: string }[];
@@ -30,7 +37,7 @@ export function castVote(vote: {
     dissenters.add(vote.voter);
     // Votes of members that were revoked since do not count.
     const counted = [...dissenters].filter((member) => isInGoodStanding(before, member));
-    return counted.length >= quorumOf(before)
+    return counted.length >= getQuorumSize(before)
       ? startTerm(before, vote.successor)
       : { ...before, dissenters };
   };
@@ -99,7 +106,7 @@ export function holdsCertificate(
 ): boolean {
   const signers = new Set(signatures.map(({ member }) => member));
   return (
-    signers.size >= quorumOf(ledger) &&
+    signers.size >= getQuorumSize(ledger) &&
     signatures.every(
       ({ member, signature }) => isInGoodStanding(ledger, member) && signature === expected(member),
     )
@@ -144,7 +151,7 @@ function isLeaving({ departing, revoked }: Ledger, member: MemberId): boolean {
   return departing.has(member) || revoked.has(member);
 }
 
-/** Takes one key per member, in slot order. A zero key stands for a member that did not answer. */
+/** Takes one key per member, in slot order. A zero key stands for a member that did not respond. */
 export function coldStart(
   start: ByLeader & { readonly bootKeys: readonly BootKey[]; readonly former: Hash },
   digest: Digest,
@@ -153,7 +160,7 @@ export function coldStart(
     if (!mayLead(before, start) || !mayFollow(before, start.former)) return null;
     const { members } = before.roster;
     const named = start.bootKeys.filter((key) => key !== noBoot).length;
-    if (start.bootKeys.length !== members.length || named < quorumOf(before)) return null;
+    if (start.bootKeys.length !== members.length || named < getQuorumSize(before)) return null;
     const renamed = members.map((member, at) => ({
       ...member,
       bootKey: start.bootKeys[at] ?? noBoot,

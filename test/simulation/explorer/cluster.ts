@@ -43,7 +43,7 @@ export type Draft = {
   /** Number of boots so far, by site. */
   bootCounts: readonly number[];
   /** A message that others have overtaken. */
-  late: Letter | null;
+  late: Envelope | null;
   /** Sites whose hosts may copy and roll back disks, and lie to their own nodes. */
   readonly badSites: readonly number[];
   /** The disks at these sites when mandate 2 began, by site. */
@@ -51,7 +51,7 @@ export type Draft = {
 };
 
 /** A message in transit. */
-export type Letter = { readonly from: Boot; readonly to: Boot; readonly message: Message };
+export type Envelope = { readonly from: Boot; readonly to: Boot; readonly message: Message };
 
 /** All that was ever committed, and the leader of each term. */
 export type History = {
@@ -61,15 +61,15 @@ export type History = {
 };
 
 /** "B2" for the second boot at site B. */
-export function nameOf(key: BootKey): string {
+export function formatBootName(key: BootKey): string {
   return `${letterAt(Number(key[1]))}${Number(key.slice(2, 6))}`;
 }
 
 /** The contract's present state. */
-export function present({ ledgers }: Cluster): Ledger {
+export function currentLedger({ ledgers }: Cluster): Ledger {
   return ledgers.at(-1) as Ledger;
 }
 
-export function draftOf(cluster: Cluster): Draft {
+export function createDraft(cluster: Cluster): Draft {
   return { ...cluster, machines: [...cluster.machines] };
 }

@@ -1,17 +1,17 @@
 /**
  * Explores one schedule in a separate process, optionally with one of the core's rules switched off.
  *
- *     node errand.ts <an Errand as JSON>
+ *     node errand.ts <an ExplorationTask as JSON>
  *
  * Prints the result as JSON.
  */
-import { ruleNamed } from "../rules/rules.ts";
+import { findRule } from "../rules/rules.ts";
 import { switchOff } from "../rules/switchOff.ts";
 import type { Exploration } from "./explore.ts";
 import { boundsOf, widen } from "./option.ts";
 import type { Schedule } from "./schedules.ts";
 
-export type Errand = {
+export type ExplorationTask = {
   readonly schedule: Schedule;
   /** Explore for this long, with ever wider bounds. If not given: the schedule's own bounds, without a time limit. */
   readonly seconds?: number;
@@ -19,7 +19,7 @@ export type Errand = {
   readonly without?: string;
 };
 
-export type Found = {
+export type ExplorationResult = {
   readonly isBroken: boolean;
   /** Everything within the schedule's own bounds was tried. */
   readonly isComplete: boolean;
@@ -27,8 +27,8 @@ export type Found = {
   readonly lines: readonly string[];
 };
 
-async function run({ schedule, seconds, without }: Errand): Promise<Found> {
-  if (without !== undefined) switchOff(ruleNamed(without));
+async function run({ schedule, seconds, without }: ExplorationTask): Promise<ExplorationResult> {
+  if (without !== undefined) switchOff(findRule(without));
   // Only now: these modules import the core, so the rule must be off before.
   const [{ explore }, { begin }, { describeRounds }] = await Promise.all([
     import("./explore.ts"),

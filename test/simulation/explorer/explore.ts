@@ -4,10 +4,10 @@
  */
 import { Violation } from "../oracle/violation.ts";
 import type { Cluster } from "./cluster.ts";
-import { fingerprintOf } from "./fingerprint.ts";
-import { movesOf } from "./moves.ts";
+import { fingerprintCluster } from "./fingerprint.ts";
+import { listMoves } from "./moves.ts";
 import { type Bounds, spend } from "./option.ts";
-import { isMirrored, twinsIn } from "./twins.ts";
+import { findTwins, isMirrored } from "./twins.ts";
 
 export type Exploration = {
   readonly bounds: Bounds;
@@ -24,9 +24,9 @@ export type Exploration = {
   readonly seconds: number;
 };
 
-/** One of the shortest ways to a cluster. */
-type Way = { readonly before: Way | null; readonly text: string };
-type Reached = { readonly way: Way | null; readonly cluster: Cluster; readonly left: Bounds };
+/** One of the shortest paths to a cluster. */
+type Path = { readonly before: Path | null; readonly text: string };
+type Reached = { readonly way: Path | null; readonly cluster: Cluster; readonly left: Bounds };
 
 /**
  * Maximum number of clusters to continue from at each depth, to limit memory. If there are more, only a sample is
@@ -41,33 +41,33 @@ export function explore(
   bounds: Bounds,
   isOver: () => boolean = () => false,
 ): Exploration {
-  const seen = new Set([fingerprintOf(from, bounds)]);
+  const seen = new Set([fingerprintCluster(from, bounds)]);
   let level: readonly Reached[] = [{ way: null, cluster: from, left: bounds }];
-  const twins = twinsIn(from);
+  const twins = findTwins(from);
   let steps = 0;
   let depth = 0;
   let isWhole = true;
   const startedMs = performance.now();
-  const endWith = (violation: string | null, way: Way | null, isComplete: boolean) => {
+  const endWith = (violation: string | null, path: Path | null, isComplete: boolean) => {
     const seconds = (performance.now() - startedMs) / 1_000;
-    const moves = movesTo(way);
+    const moves = movesTo(path);
     return { bounds, violation, moves, states: seen.size, steps, depth, isComplete, seconds };
   };
   while (level.length > 0) {
     let next: Reached[] = [];
     let nth = 1;
     let fresh = 0;
-    for (const { way, cluster, left } of level) {
+    for (const { way: path, cluster, left } of level) {
       if (isOver() || seen.size > statesMax) return endWith(null, null, false);
-      for (const { text, costs, after } of movesOf(cluster, left)) {
+      for (const { text, costs, after } of listMoves(cluster, left)) {
         steps += 1;
         if (twins.some((pair) => isMirrored(pair, cluster, after))) continue;
-        const longer: Way = { before: way, text };
+        const longer: Path = { before: path, text };
         if (after instanceof Violation) return endWith(after.message, longer, false);
         const rest = spend(left, costs);
-        const print = fingerprintOf(after, rest);
-        if (seen.has(print)) continue;
-        seen.add(print);
+        const fingerprint = fingerprintCluster(after, rest);
+        if (seen.has(fingerprint)) continue;
+        seen.add(fingerprint);
         fresh += 1;
         if (fresh % nth === 0) next.push({ way: longer, cluster: after, left: rest });
         if (next.length < widthMax) continue;
@@ -82,8 +82,8 @@ export function explore(
   return endWith(null, null, isWhole);
 }
 
-function movesTo(way: Way | null): readonly string[] {
+function movesTo(path: Path | null): readonly string[] {
   const moves: string[] = [];
-  for (let at = way; at !== null; at = at.before) moves.push(at.text);
+  for (let at = path; at !== null; at = at.before) moves.push(at.text);
   return moves.reverse();
 }

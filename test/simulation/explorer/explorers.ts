@@ -1,11 +1,11 @@
 /** Explores schedules in separate processes. */
-import { createRunApart } from "../workers/apart.ts";
-import type { Errand, Found } from "./errand.ts";
+import { createProcessRunner } from "../workers/apart.ts";
+import type { ExplorationResult, ExplorationTask } from "./errand.ts";
 
 /** @throws Error with the process's output if the schedule cannot be played */
-export type Explore = (errand: Errand) => Promise<Found>;
+export type Explore = (task: ExplorationTask) => Promise<ExplorationResult>;
 
 export function createExplorers(): Explore {
-  const run = createRunApart<Found>(new URL("errand.ts", import.meta.url));
-  return (errand) => run(JSON.stringify(errand));
+  const run = createProcessRunner<ExplorationResult>(new URL("errand.ts", import.meta.url));
+  return (task) => run(JSON.stringify(task));
 }

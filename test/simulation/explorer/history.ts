@@ -3,15 +3,15 @@ import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import type { Replica, Step } from "../../../node/src/consensus/state/replica.ts";
 import { checkCommitted, checkHolds } from "../oracle/committed.ts";
 import { Violation } from "../oracle/violation.ts";
-import { type Draft, type History, type Machine, nameOf } from "./cluster.ts";
+import { type Draft, formatBootName, type History, type Machine } from "./cluster.ts";
 
 export const noHistory: History = { committed: [], leaders: new Map() };
 
 /** @throws Violation if this step of `machine` breaks an invariant */
-export function judge(draft: Draft, machine: Machine, { replica, effects }: Step): History {
+export function checkStep(draft: Draft, machine: Machine, { replica, effects }: Step): History {
   const { history, machines } = draft;
   const { replica: before, misled } = machine;
-  const name = nameOf(machine.boot.bootKey);
+  const name = formatBootName(machine.boot.bootKey);
   if (misled || replica === before) return history;
   if (replica.commitIndex < before.commitIndex) {
     const fall = `from ${before.commitIndex} to ${replica.commitIndex}`;
@@ -28,7 +28,7 @@ export function judge(draft: Draft, machine: Machine, { replica, effects }: Step
   if (known !== history) {
     for (const other of machines) {
       if (other === machine || other.misled || other.ended) continue;
-      checkHolds(known, nameOf(other.boot.bootKey), other.replica);
+      checkHolds(known, formatBootName(other.boot.bootKey), other.replica);
     }
   }
   return replica.leadership === before.leadership ? known : withLeader(known, name, replica);

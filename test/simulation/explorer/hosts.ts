@@ -3,15 +3,21 @@
  * lag. Bad hosts also keep copies of disks, run two boots, and lie to their own nodes.
  */
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
-import { alone, countsAsWell } from "../faults/lies.ts";
+import { fakeSoleColdStart, withOwnBeginning } from "../faults/lies.ts";
 import { letterAt, letterOf, memberAt } from "../names.ts";
 import { blankDisk, type Disk } from "../world/disk.ts";
-import { type Cluster, type Draft, type Machine, nameOf, present } from "./cluster.ts";
-import { look, startMachine, viewIn } from "./machine.ts";
+import {
+  type Cluster,
+  currentLedger,
+  type Draft,
+  formatBootName,
+  type Machine,
+} from "./cluster.ts";
+import { getView, readContract, startMachine } from "./machine.ts";
 import type { Cost, Option } from "./option.ts";
 
 /** A version of the contract that an endpoint shows to a boot. */
-type Telling = {
+type EndpointView = {
   readonly what: string;
   readonly costs: readonly Cost[];
   readonly tell: (draft: Draft, at: number) => void;
@@ -19,24 +25,24 @@ type Telling = {
 
 export function* endpointOptions(cluster: Cluster, at: number): Generator<Option> {
   const { shown, replica, site, boot, misled } = cluster.machines[at] as Machine;
-  const ledger = present(cluster);
+  const ledger = currentLedger(cluster);
   const { leader, mandate, beginnings } = ledger;
   const { beginning } = replica.membership;
   const isBehind = boot.member === leader && (replica.view?.mandate ?? 0) < mandate;
-  for (const { what, costs, tell } of tellings(cluster, site)) {
+  for (const { what, costs, tell } of listEndpointViews(cluster, site)) {
     // Only leaders read the contract by themselves; the others when a message makes them.
     if (what === truth && shown === null && !isBehind) continue;
     yield {
-      text: `show ${nameOf(boot.bootKey)} ${what}`,
+      text: `show ${formatBootName(boot.bootKey)} ${what}`,
       costs,
       change: (draft) => tell(draft, at),
     };
   }
   if (!misled || beginnings.includes(beginning)) return;
   yield {
-    text: `show ${nameOf(boot.bootKey)} ${truth} with its own beginning`,
+    text: `show ${formatBootName(boot.bootKey)} ${truth} with its own beginning`,
     costs: [],
-    change: (draft) => show(draft, at, countsAsWell(viewIn(ledger), { boot, beginning })),
+    change: (draft) => show(draft, at, withOwnBeginning(getView(ledger), { boot, beginning })),
   };
 }
 
@@ -44,7 +50,7 @@ export function* hostOptions(cluster: Cluster, site: number): Generator<Option> 
   const last = cluster.machines.findLastIndex((machine) => machine.site === site);
   const { disk } = cluster.machines[last] as Machine;
   const isBad = cluster.badSites.includes(site);
-  for (const { what, costs, tell } of tellings(cluster, site)) {
+  for (const { what, costs, tell } of listEndpointViews(cluster, site)) {
     const seeing = what === truth ? "" : `, shown ${what}`;
     for (const { on, from } of isBad ? disksAt(cluster, site, disk) : [{ on: "", from: disk }]) {
       const start = (draft: Draft) => tell(draft, startAt(draft, site, from));
@@ -84,33 +90,37 @@ function startAt(draft: Draft, site: number, disk: Disk): number {
 
 const truth = "the contract";
 
-function tellings(cluster: Cluster, site: number): readonly Telling[] {
+function listEndpointViews(cluster: Cluster, site: number): readonly EndpointView[] {
   const { ledgers, badSites } = cluster;
   // The contract's state at the end of each mandate.
   const past = ledgers.filter(({ mandate }, at) => (ledgers[at + 1]?.mandate ?? mandate) > mandate);
   const lags = past.map(
-    (ledger): Telling => ({
+    (ledger): EndpointView => ({
       what: `mandate ${ledger.mandate}`,
       costs: ["lags"],
-      tell: (draft, at) => show(draft, at, viewIn(ledger)),
+      tell: (draft, at) => show(draft, at, getView(ledger)),
     }),
   );
-  const honest: Telling = { what: truth, costs: [], tell: (draft, at) => show(draft, at, null) };
+  const honest: EndpointView = {
+    what: truth,
+    costs: [],
+    tell: (draft, at) => show(draft, at, null),
+  };
   return [honest, ...lags, ...(badSites.includes(site) ? lies(cluster, site) : [])];
 }
 
-function lies(cluster: Cluster, site: number): readonly Telling[] {
-  const view = viewIn(present(cluster));
+function lies(cluster: Cluster, site: number): readonly EndpointView[] {
+  const view = getView(currentLedger(cluster));
   const others = view.roster.members.filter(({ id }) => id !== memberAt(site));
   const departures = others.map(
-    ({ id }): Telling => ({
+    ({ id }): EndpointView => ({
       what: `a made-up departure of ${letterOf(id)}`,
       costs: ["lies"],
       tell: (draft, at) => show(draft, at, { ...view, departing: [...view.departing, id] }),
     }),
   );
   const coldStarts = (["its own", "the contract's"] as const).map(
-    (names): Telling => ({
+    (names): EndpointView => ({
       what: `a made-up cold start${names === "its own" ? "" : ` under ${names} beginning`}`,
       costs: ["lies"],
       tell: (draft, at) => mislead(draft, at, names),
@@ -121,7 +131,7 @@ function lies(cluster: Cluster, site: number): readonly Telling[] {
 
 function show(draft: Draft, at: number, shown: ContractView | null): void {
   draft.machines[at] = { ...(draft.machines[at] as Machine), shown };
-  look(draft, at);
+  readContract(draft, at);
 }
 
 /** @param names whose beginning the endpoint shows as the newest */
@@ -130,5 +140,5 @@ function mislead(draft: Draft, at: number, names: "its own" | "the contract's"):
   const { boot, replica } = machine;
   draft.machines[at] = { ...machine, misled: true };
   const { beginning } = replica.membership;
-  show(draft, at, alone(viewIn(present(draft)), { boot, beginning }, names));
+  show(draft, at, fakeSoleColdStart(getView(currentLedger(draft)), { boot, beginning }, names));
 }

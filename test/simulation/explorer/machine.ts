@@ -9,13 +9,13 @@ import {
   type Step,
 } from "../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../node/src/consensus/step.ts";
-import { type Ledger, viewOf } from "../contract/ledger.ts";
+import { type Ledger, toContractView } from "../contract/ledger.ts";
 import { fastDigest, fastTree } from "../digest.ts";
 import { memberAt } from "../names.ts";
 import { Violation } from "../oracle/violation.ts";
-import { applyWrite, copyOf, type Disk, remember } from "../world/disk.ts";
-import { type Draft, type Machine, nameOf, present } from "./cluster.ts";
-import { judge } from "./history.ts";
+import { applyWrite, copyDisk, type Disk, readDisk } from "../world/disk.ts";
+import { currentLedger, type Draft, formatBootName, type Machine } from "./cluster.ts";
+import { checkStep } from "./history.ts";
 
 export const suspectAfterMs = 1_000;
 const wallMs = 1_700_000_000_000;
@@ -46,8 +46,8 @@ export function startMachine(site: number, ordinal: number, disk: Disk): Machine
   return {
     site,
     boot: self,
-    replica: bootReplica({ ...calmSetup, self }, remember(disk, fastDigest), 0),
-    disk: copyOf(disk),
+    replica: bootReplica({ ...calmSetup, self }, readDisk(disk, fastDigest), 0),
+    disk: copyDisk(disk),
     unwritten: null,
     clockMs: 0,
     shown: null,
@@ -61,19 +61,20 @@ export function startMachine(site: number, ordinal: number, disk: Disk): Machine
  *
  * @returns the effects for others; a message that waits for a slow disk is lost
  */
-export function take(draft: Draft, at: number, input: Input): Effect[] {
+export function applyInput(draft: Draft, at: number, input: Input): Effect[] {
   const machine = draft.machines[at] as Machine;
   if (machine.ended) return [];
-  const taken = stepOf(machine, input);
-  draft.history = judge(draft, machine, taken);
+  const taken = runStep(machine, input);
+  draft.history = checkStep(draft, machine, taken);
   const { replica, effects } = taken;
-  const asked = machine.unwritten === null ? [...effects] : effects.filter(mayLeave);
+  const outgoing = machine.unwritten === null ? [...effects] : effects.filter(mayLeave);
   const writes = effects.flatMap((effect) => (effect.kind === "persist" ? effect.writes : []));
   const halt = effects.find(({ kind }) => kind === "halt");
   draft.machines[at] = { ...machine, replica, ended: halt !== undefined };
-  if (writes.length > 0) asked.push(...write(draft, at, writes));
-  if (effects.some(({ kind }) => kind === "refresh-view")) asked.push(...look(draft, at));
-  return asked;
+  if (writes.length > 0) outgoing.push(...write(draft, at, writes));
+  if (effects.some(({ kind }) => kind === "refresh-view"))
+    outgoing.push(...readContract(draft, at));
+  return outgoing;
 }
 
 /** Whether an effect may leave while the disk does not write. */
@@ -86,11 +87,14 @@ function mayLeave(effect: Effect): boolean {
   return effect.after === "now";
 }
 
-function stepOf({ replica, boot }: Machine, input: Input): Step {
+function runStep({ replica, boot }: Machine, input: Input): Step {
   try {
     return step(replica, input);
   } catch (error) {
-    throw new Violation("the core does not throw", `${nameOf(boot.bootKey)}: ${String(error)}`);
+    throw new Violation(
+      "the core does not throw",
+      `${formatBootName(boot.bootKey)}: ${String(error)}`,
+    );
   }
 }
 
@@ -100,11 +104,11 @@ function write(draft: Draft, at: number, writes: readonly Write[]): Effect[] {
     draft.machines[at] = { ...machine, unwritten: [...machine.unwritten, ...writes] };
     return [];
   }
-  const disk = copyOf(machine.disk);
+  const disk = copyDisk(machine.disk);
   for (const one of writes) applyWrite(disk, one);
   draft.machines[at] = { ...machine, disk };
   const { log, promised } = machine.replica;
-  return take(draft, at, {
+  return applyInput(draft, at, {
     kind: "persisted",
     promisedTerm: promised?.term ?? term(0),
     lastIndex: log.last.index,
@@ -124,23 +128,23 @@ export function catchUp(draft: Draft, at: number): void {
 }
 
 /** The machine reads the contract through its endpoint. */
-export function look(draft: Draft, at: number): Effect[] {
+export function readContract(draft: Draft, at: number): Effect[] {
   const { shown, replica } = draft.machines[at] as Machine;
-  const view = shown ?? viewIn(present(draft));
-  return replica.view === view ? [] : take(draft, at, { kind: "view", view });
+  const view = shown ?? getView(currentLedger(draft));
+  return replica.view === view ? [] : applyInput(draft, at, { kind: "view", view });
 }
 
 const views = new WeakMap<Ledger, ContractView>();
 
-export function viewIn(ledger: Ledger): ContractView {
-  const view = views.get(ledger) ?? viewOf(ledger, true);
+export function getView(ledger: Ledger): ContractView {
+  const view = views.get(ledger) ?? toContractView(ledger, true);
   views.set(ledger, view);
   return view;
 }
 
-export function pass(draft: Draft, at: number, byMs: number): Effect[] {
+export function advanceTime(draft: Draft, at: number, byMs: number): Effect[] {
   const machine = draft.machines[at] as Machine;
   const clockMs = machine.clockMs + byMs;
   draft.machines[at] = { ...machine, clockMs };
-  return take(draft, at, { kind: "tick", monotonicMs: clockMs, wallMs });
+  return applyInput(draft, at, { kind: "tick", monotonicMs: clockMs, wallMs });
 }

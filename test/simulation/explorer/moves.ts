@@ -1,24 +1,25 @@
 /** All moves that can happen next to a cluster, and their results. */
 import { Violation } from "../oracle/violation.ts";
-import { type Cluster, draftOf, type Machine, nameOf } from "./cluster.ts";
+import { type Cluster, createDraft, formatBootName, type Machine } from "./cluster.ts";
 import { contractOptions } from "./contract.ts";
 import { endpointOptions, hostOptions } from "./hosts.ts";
-import { pass, suspectAfterMs } from "./machine.ts";
+import { advanceTime, suspectAfterMs } from "./machine.ts";
 import { memberOptions } from "./members.ts";
 import { type Bounds, everything, type Option } from "./option.ts";
-import { connect, converse, isGossip } from "./talk.ts";
+import { connect, deliverAll, isGossip } from "./talk.ts";
 
 export type Move = Pick<Option, "text" | "costs"> & { readonly after: Cluster | Violation };
 
 /** @param left how often each kind of move may still happen */
-export function* movesOf(cluster: Cluster, left: Bounds): Generator<Move> {
+export function* listMoves(cluster: Cluster, left: Bounds): Generator<Move> {
   for (const [from, machine] of cluster.machines.entries()) {
     if (machine.ended || machine.replica.leadership === null) continue;
     for (const [to, other] of cluster.machines.entries()) {
-      if (!other.ended && other.site !== machine.site) yield* callsTo(cluster, from, to, left);
+      if (!other.ended && other.site !== machine.site)
+        yield* listCallMoves(cluster, from, to, left);
     }
   }
-  for (const { text, costs, change } of optionsOf(cluster)) {
+  for (const { text, costs, change } of listOptions(cluster)) {
     if (costs.some((cost) => left[cost] === 0)) continue;
     const after = attempt(cluster, change);
     if (after !== null) yield { text, costs, after };
@@ -26,8 +27,8 @@ export function* movesOf(cluster: Cluster, left: Bounds): Generator<Move> {
 }
 
 /** @throws Error if the move cannot happen; the message lists those that can */
-export function moveNamed(cluster: Cluster, text: string): Move {
-  const possible = [...movesOf(cluster, everything)];
+export function findMove(cluster: Cluster, text: string): Move {
+  const possible = [...listMoves(cluster, everything)];
   const move = possible.find((one) => one.text === text);
   if (move !== undefined) return move;
   const texts = possible.map((one) => `  ${one.text}`).join("\n");
@@ -35,7 +36,7 @@ export function moveNamed(cluster: Cluster, text: string): Move {
 }
 
 function attempt(cluster: Cluster, change: Option["change"]): Cluster | Violation | null {
-  const draft = draftOf(cluster);
+  const draft = createDraft(cluster);
   try {
     return change(draft) === false ? null : draft;
   } catch (error) {
@@ -44,7 +45,7 @@ function attempt(cluster: Cluster, change: Option["change"]): Cluster | Violatio
   }
 }
 
-function* optionsOf(cluster: Cluster): Generator<Option> {
+function* listOptions(cluster: Cluster): Generator<Option> {
   yield* contractOptions(cluster);
   for (const [at, { ended }] of cluster.machines.entries()) {
     if (ended) continue;
@@ -59,14 +60,14 @@ function* optionsOf(cluster: Cluster): Generator<Option> {
     costs: [],
     change(draft) {
       draft.late = null;
-      converse(draft, [late]);
+      deliverAll(draft, [late]);
     },
   };
 }
 
 /** One boot calls another. The conversation completes, or breaks off and loses the rest, or a message is late. */
-function callsTo(cluster: Cluster, from: number, to: number, left: Bounds): readonly Move[] {
-  const nameAt = (at: number) => nameOf((cluster.machines[at] as Machine).boot.bootKey);
+function listCallMoves(cluster: Cluster, from: number, to: number, left: Bounds): readonly Move[] {
+  const nameAt = (at: number) => formatBootName((cluster.machines[at] as Machine).boot.bootKey);
   const text = `call ${nameAt(from)} ${nameAt(to)}`;
   const { replica } = cluster.machines[to] as Machine;
   const isWaiting = replica.status === "recovering" && replica.leadership === null;
@@ -74,17 +75,17 @@ function callsTo(cluster: Cluster, from: number, to: number, left: Bounds): read
   const heard: string[] = [];
   const after = attempt(cluster, (draft) => {
     // It repeats its request to rejoin only after a while, and the first may have been lost.
-    if (isWaiting) pass(draft, to, suspectAfterMs);
-    const letters = connect(draft, from, to);
-    if (letters.every(isGossip)) return false;
-    converse(draft, letters, ({ message: { kind } }, [next]) => {
+    if (isWaiting) advanceTime(draft, to, suspectAfterMs);
+    const envelopes = connect(draft, from, to);
+    if (envelopes.every(isGossip)) return false;
+    deliverAll(draft, envelopes, ({ message: { kind } }, [next]) => {
       if (left.cuts === 0 || next === undefined) return;
       heard.push(kind);
       const nth = heard.filter((one) => one === kind).length;
       const upTo = `${text} to ${kind}${nth > 1 ? ` ${nth}` : ""}`;
-      broken.push({ text: upTo, costs: ["cuts"], after: draftOf(draft) });
+      broken.push({ text: upTo, costs: ["cuts"], after: createDraft(draft) });
       if (left.delays === 0 || draft.late !== null) return;
-      const after = { ...draftOf(draft), late: next };
+      const after = { ...createDraft(draft), late: next };
       broken.push({ text: `${upTo}, the next is late`, costs: ["cuts", "delays"], after });
     });
     return true;

@@ -6,8 +6,8 @@ import { Violation } from "../oracle/violation.ts";
 import type { Cluster, Draft } from "./cluster.ts";
 import { join } from "./contract.ts";
 import { noHistory } from "./history.ts";
-import { look } from "./machine.ts";
-import { moveNamed } from "./moves.ts";
+import { readContract } from "./machine.ts";
+import { findMove } from "./moves.ts";
 import type { Bounds } from "./option.ts";
 
 export type Schedule = {
@@ -33,7 +33,7 @@ const clones = [
   ...["clone E", "call A1 E2", "call A1 B1", "call A1 C1", "call A1 E2", "call A1 D2"],
 ];
 /** The cold start names the former boots. All promise, and only C gets its term-start. */
-const coldStartInVain = [
+const failedColdStart = [
   ...["restart A", "elect C", "call C1 A2", "wait C1, hearing the oldest boots"],
   ...["call C1 A2", "call C1 D1", "call C1 E1", "call C1 B1 to promise"],
 ];
@@ -85,7 +85,7 @@ const dangerous: Readonly<Record<string, Schedule>> = {
     bad: "DE",
     moves: [
       ...clones,
-      ...coldStartInVain,
+      ...failedColdStart,
       ...writtenWithTheNewer,
       "restart B",
       "elect C",
@@ -178,7 +178,7 @@ export function readSchedule(text: string): Schedule {
   };
 }
 
-export function textOf({ memberCount, bad, moves }: Schedule): string {
+export function formatSchedule({ memberCount, bad, moves }: Schedule): string {
   const members = memberCount === undefined ? [] : [`${memberCount} members`];
   return [
     ...members,
@@ -200,7 +200,7 @@ export function begin({ memberCount = 3, bad, moves }: Schedule): Cluster {
   };
   for (let site = 0; site < memberCount; site += 1) join(draft, site);
   draft.ledgers = draft.ledgers.slice(-1);
-  for (const at of draft.machines.keys()) look(draft, at);
+  for (const at of draft.machines.keys()) readContract(draft, at);
   const sites = draft.machines.map(({ site }) => site);
   const badSites = sites.filter((site) => bad?.includes(letterAt(site)));
   return follow({ ...draft, badSites }, moves);
@@ -208,7 +208,7 @@ export function begin({ memberCount = 3, bad, moves }: Schedule): Cluster {
 
 function follow(from: Cluster, moves: readonly string[]): Cluster {
   return moves.reduce((cluster, text) => {
-    const { after } = moveNamed(cluster, text);
+    const { after } = findMove(cluster, text);
     if (after instanceof Violation) {
       throw new Error(`expected no violation of "${text}"`, { cause: after });
     }

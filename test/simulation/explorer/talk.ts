@@ -2,63 +2,62 @@
  * Conversations. Two boots talk over a new channel until neither has more to say, or until it breaks. Between moves
  * no message is in transit, except those that a move delays on purpose.
  *
- * This covers fewer orders than single messages would, but is enough: a leader that takes an answer at once, not
- * later, has all the more to hold on to.
+ * This covers fewer orders than single messages would, but is enough: a leader that gets a response at once, not later, only has more to preserve.
  */
 import type { Effect } from "../../../node/src/consensus/effect.ts";
-import type { Draft, Letter, Machine } from "./cluster.ts";
-import { look, pass, suspectAfterMs, take } from "./machine.ts";
+import type { Draft, Envelope, Machine } from "./cluster.ts";
+import { advanceTime, applyInput, readContract, suspectAfterMs } from "./machine.ts";
 
-/** More letters than any conversation takes. */
-const lettersMax = 100;
+/** More messages than any conversation takes. */
+const messagesMax = 100;
 
 /** Opens a new channel from one machine to another, and returns the first messages on it. */
-export function connect(draft: Draft, from: number, to: number): Letter[] {
+export function connect(draft: Draft, from: number, to: number): Envelope[] {
   const { boot } = draft.machines[to] as Machine;
-  take(draft, from, { kind: "disconnected", boot });
-  return lettersBetween(draft, from, to, take(draft, from, { kind: "connected", boot }));
+  applyInput(draft, from, { kind: "disconnected", boot });
+  return collectEnvelopes(draft, from, to, applyInput(draft, from, { kind: "connected", boot }));
 }
 
 /** Gossip binds nobody. It is delivered only where a machine waits for it. */
-export function isGossip({ message }: Letter): boolean {
+export function isGossip({ message }: Envelope): boolean {
   return message.kind === "report" || message.kind === "checkpoint-signature";
 }
 
 /**
- * Delivers the letters and all answers to them.
+ * Delivers the messages and all responses to them.
  *
- * @param onDelivered called after each letter, with those still in transit
+ * @param onDelivered called after each message, with those still in transit
  */
-export function converse(
+export function deliverAll(
   draft: Draft,
-  letters: readonly Letter[],
-  onDelivered: (letter: Letter, waiting: readonly Letter[]) => void = () => undefined,
+  envelopes: readonly Envelope[],
+  onDelivered: (envelope: Envelope, waiting: readonly Envelope[]) => void = () => undefined,
 ): void {
-  let waiting = letters.filter((letter) => !isGossip(letter));
+  let waiting = envelopes.filter((envelope) => !isGossip(envelope));
   for (let count = 0; ; count += 1) {
-    if (count > lettersMax) throw new Error(`expected an end after ${lettersMax} messages`);
-    const [letter, ...rest] = waiting;
-    if (letter === undefined) return;
-    waiting = [...rest, ...deliver(draft, letter).filter((answer) => !isGossip(answer))];
-    onDelivered(letter, waiting);
+    if (count > messagesMax) throw new Error(`expected an end after ${messagesMax} messages`);
+    const [envelope, ...rest] = waiting;
+    if (envelope === undefined) return;
+    waiting = [...rest, ...deliver(draft, envelope).filter((response) => !isGossip(response))];
+    onDelivered(envelope, waiting);
   }
 }
 
-/** @returns the answers to its sender */
-export function deliver(draft: Draft, { from, to, message }: Letter): Letter[] {
+/** @returns the responses to its sender */
+export function deliver(draft: Draft, { from, to, message }: Envelope): Envelope[] {
   const at = draft.machines.findIndex(({ boot }) => boot.bootKey === to.bootKey);
   const back = draft.machines.findIndex(({ boot }) => boot.bootKey === from.bootKey);
   if (at < 0) return [];
-  const effects = take(draft, at, { kind: "received", from, message });
-  return back < 0 ? [] : lettersBetween(draft, at, back, effects);
+  const effects = applyInput(draft, at, { kind: "received", from, message });
+  return back < 0 ? [] : collectEnvelopes(draft, at, back, effects);
 }
 
-function lettersBetween(
+function collectEnvelopes(
   { machines }: Draft,
   from: number,
   to: number,
   effects: readonly Effect[],
-): Letter[] {
+): Envelope[] {
   const { boot: sender } = machines[from] as Machine;
   const { boot: receiver } = machines[to] as Machine;
   return effects.flatMap((effect) =>
@@ -72,7 +71,7 @@ function lettersBetween(
 export type Heard = "newest" | "oldest";
 
 /** In suspicion times: longer than a leader waits before it asks the contract for help. */
-const patience = 2;
+const suspicionTimesMax = 2;
 const ticksInSuspicionTime = 4;
 
 /**
@@ -80,17 +79,17 @@ const ticksInSuspicionTime = 4;
  *
  * @returns its first request to the contract that `isWanted` accepts; null if there is none
  */
-export function waitFor<Asked extends Effect>(
+export function waitFor<Request extends Effect>(
   draft: Draft,
   at: number,
-  isWanted: (effect: Effect) => effect is Asked,
+  isWanted: (effect: Effect) => effect is Request,
   which: Heard,
-): Asked | null {
-  look(draft, at);
-  for (let round = 0; round <= patience * ticksInSuspicionTime; round += 1) {
+): Request | null {
+  readContract(draft, at);
+  for (let round = 0; round <= suspicionTimesMax * ticksInSuspicionTime; round += 1) {
     if (round % ticksInSuspicionTime === 0) hearAll(draft, at, which);
-    const asked = pass(draft, at, suspectAfterMs / ticksInSuspicionTime).find(isWanted);
-    if (asked !== undefined) return asked;
+    const request = advanceTime(draft, at, suspectAfterMs / ticksInSuspicionTime).find(isWanted);
+    if (request !== undefined) return request;
   }
   return null;
 }
@@ -104,9 +103,9 @@ function hearAll(draft: Draft, at: number, which: Heard): void {
     if (which === "newest" || !heard.has(machine.site)) heard.set(machine.site, place);
   }
   for (const place of heard.values()) {
-    if ((draft.machines[place] as Machine).replica.leadership === null) look(draft, place);
-    for (const letter of connect(draft, place, at)) {
-      if (letter.message.kind === "report") deliver(draft, letter);
+    if ((draft.machines[place] as Machine).replica.leadership === null) readContract(draft, place);
+    for (const envelope of connect(draft, place, at)) {
+      if (envelope.message.kind === "report") deliver(draft, envelope);
     }
   }
 }

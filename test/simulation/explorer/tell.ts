@@ -2,11 +2,11 @@
 import { sliceEntries } from "../../../node/src/consensus/state/log.ts";
 import { Violation } from "../oracle/violation.ts";
 import { describeEntry } from "../telling/describe.ts";
-import { type Machine, nameOf } from "./cluster.ts";
+import { formatBootName, type Machine } from "./cluster.ts";
 import type { Exploration } from "./explore.ts";
-import { moveNamed } from "./moves.ts";
+import { findMove } from "./moves.ts";
 import { describeBounds } from "./option.ts";
-import { begin, readSchedule, type Schedule, textOf } from "./schedules.ts";
+import { begin, formatSchedule, readSchedule, type Schedule } from "./schedules.ts";
 
 /** The results of a schedule, with ever wider bounds. */
 export function describeRounds(
@@ -16,7 +16,7 @@ export function describeRounds(
   const lines = rounds.map(describeRound);
   const last = rounds.at(-1);
   if (!last?.violation) return lines;
-  const text = textOf({ ...schedule, moves: [...schedule.moves, ...last.moves] });
+  const text = formatSchedule({ ...schedule, moves: [...schedule.moves, ...last.moves] });
   const again = `replay: npx dstack-cluster sim --replay ${JSON.stringify(text)}`;
   return [...lines, ...replay(readSchedule(text)), again];
 }
@@ -35,7 +35,7 @@ export function replay(schedule: Schedule): readonly string[] {
   let cluster = begin({ ...schedule, moves: [] });
   const lines = cluster.machines.map(describeMachine);
   for (const text of schedule.moves) {
-    const { after } = moveNamed(cluster, text);
+    const { after } = findMove(cluster, text);
     lines.push(text);
     if (after instanceof Violation) return [...lines, `=> ${after.message}`];
     const known = new Set(cluster.machines.map(describeMachine));
@@ -53,7 +53,7 @@ function describeMachine({ boot, replica, ended }: Machine): string {
     `sees mandate ${view?.mandate ?? "none"}`,
     `promised ${promised?.term ?? "none"}`,
     ...(leadership === null ? [] : [`${leadership.stage} in ${leadership.term}`]),
-    `committed to ${commitIndex} of: ${entries.map((one) => describeEntry(one, nameOf)).join(", ")}`,
+    `committed to ${commitIndex} of: ${entries.map((one) => describeEntry(one, formatBootName)).join(", ")}`,
   ];
-  return `    ${nameOf(boot.bootKey)} ${words.join("; ")}`;
+  return `    ${formatBootName(boot.bootKey)} ${words.join("; ")}`;
 }

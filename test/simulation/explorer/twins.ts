@@ -3,22 +3,23 @@
  * enough: the one in which something happens to the earlier member first.
  */
 import { Violation } from "../oracle/violation.ts";
-import { type Cluster, type Machine, present } from "./cluster.ts";
-import { likenessOf } from "./fingerprint.ts";
+import { type Cluster, currentLedger, type Machine } from "./cluster.ts";
+import { fingerprintMachine } from "./fingerprint.ts";
 
 /** The machines as they were at the beginning. Any change replaces a machine by a new object. */
 type Twins = readonly [earlier: Machine, later: Machine];
 
-export function twinsIn(cluster: Cluster): readonly Twins[] {
+export function findTwins(cluster: Cluster): readonly Twins[] {
   const { machines, badSites, bootCounts } = cluster;
-  const { leader } = present(cluster);
+  const { leader } = currentLedger(cluster);
   const good = machines.filter(
     ({ site, boot }) => !badSites.includes(site) && boot.member !== leader,
   );
   const pairs = good.slice(1).map((later, at) => [good[at] as Machine, later] as const);
   return pairs.filter(
     ([one, other]) =>
-      bootCounts[one.site] === bootCounts[other.site] && likenessOf(one) === likenessOf(other),
+      bootCounts[one.site] === bootCounts[other.site] &&
+      fingerprintMachine(one) === fingerprintMachine(other),
   );
 }
 

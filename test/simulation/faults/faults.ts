@@ -1,35 +1,35 @@
-/** Carries out a plan's faults on a world. Faults that exceed the fault model are skipped. */
+/** Injects a plan's faults into a world. Faults that exceed the fault model are skipped. */
 
 import { siteOf } from "../names.ts";
 import { refuse } from "../process/attestation.ts";
 import type { Process } from "../process/process.ts";
-import { copyOf } from "../world/disk.ts";
+import { copyDisk } from "../world/disk.ts";
 import { clonedDisk, diskAfter, type Host } from "../world/host.ts";
 import { endProcess, startProcess } from "../world/machines.ts";
 import { depart, join, lose } from "../world/operators.ts";
 import type { World } from "../world/world.ts";
-import { lieOf } from "./lies.ts";
-import { type MadeUp, makeUp } from "./madeUp.ts";
+import { createLie } from "./lies.ts";
+import { injectMadeUpCluster, type MadeUp } from "./madeUp.ts";
 import type { DiskAfter, Fault, FaultKind, Target } from "./plan.ts";
 import { isInPlay, mayTaint } from "./taint.ts";
 
-/** Does nothing once the world has been mended. */
-export function strike(world: World, fault: Fault): void {
+/** Does nothing once the world has been healed. */
+export function injectFault(world: World, fault: Fault): void {
   const { calm } = world;
   if (calm.now) return;
   world.trace.note(() => `fault: ${describeFault(fault)}`);
   const later = (forMs: number, run: () => void) =>
     world.queue.after(forMs, () => calm.now || run());
-  const host = "target" in fault ? targetOf(world, fault.target) : null;
-  const struck: Struck = { world, host, later };
-  if (isOf(processFaults, fault)) strikeProcess(struck, fault);
-  else if (isOf(networkFaults, fault)) strikeNetwork(struck, fault);
-  else if (isOf(chainFaults, fault)) strikeChain(struck, fault);
-  else strikeMembers(struck, fault);
+  const host = "target" in fault ? resolveTarget(world, fault.target) : null;
+  const context: FaultContext = { world, host, later };
+  if (hasKind(processFaults, fault)) injectProcessFault(context, fault);
+  else if (hasKind(networkFaults, fault)) injectNetworkFault(context, fault);
+  else if (hasKind(chainFaults, fault)) injectChainFault(context, fault);
+  else injectMemberFault(context, fault);
 }
 
 /** The place of a fault, and how to schedule its end. */
-type Struck = {
+type FaultContext = {
   readonly world: World;
   readonly host: Host | null;
   readonly later: (forMs: number, run: () => void) => void;
@@ -52,16 +52,19 @@ const chainFaults = [
   "endpoint-lags",
   "endpoint-lies",
 ] as const;
-type Of<Kinds extends readonly FaultKind[]> = Extract<Fault, { kind: Kinds[number] }>;
+type FaultOfKind<Kinds extends readonly FaultKind[]> = Extract<Fault, { kind: Kinds[number] }>;
 
-function isOf<const Kinds extends readonly FaultKind[]>(
+function hasKind<const Kinds extends readonly FaultKind[]>(
   kinds: Kinds,
   fault: Fault,
-): fault is Of<Kinds> {
+): fault is FaultOfKind<Kinds> {
   return kinds.includes(fault.kind);
 }
 
-function strikeProcess({ world, host, later }: Struck, fault: Of<typeof processFaults>) {
+function injectProcessFault(
+  { world, host, later }: FaultContext,
+  fault: FaultOfKind<typeof processFaults>,
+) {
   const { hosts, random, trace } = world;
   const process = host === null ? undefined : pickProcess(world, host);
   switch (fault.kind) {
@@ -91,7 +94,7 @@ function strikeProcess({ world, host, later }: Struck, fault: Of<typeof processF
       });
       return;
     case "copy-disk":
-      for (const { disk } of host?.processes ?? []) host?.copies.push(copyOf(disk));
+      for (const { disk } of host?.processes ?? []) host?.copies.push(copyDisk(disk));
       return;
     case "clock-jump":
       if (host !== null) host.clockOffsetMs += fault.byMs;
@@ -101,8 +104,8 @@ function strikeProcess({ world, host, later }: Struck, fault: Of<typeof processF
   }
 }
 
-function strikeNetwork(struck: Struck, fault: Of<typeof networkFaults>): void {
-  const { world, host, later } = struck;
+function injectNetworkFault(context: FaultContext, fault: FaultOfKind<typeof networkFaults>): void {
+  const { world, host, later } = context;
   const { network, hosts, scenario } = world;
   switch (fault.kind) {
     case "partition":
@@ -132,7 +135,7 @@ function strikeNetwork(struck: Struck, fault: Of<typeof networkFaults>): void {
       }
       return;
     case "choose-hearers":
-      if (host !== null) chooseHearers(struck, host, fault);
+      if (host !== null) chooseHearers(context, host, fault);
       return;
     case "slow-disk":
       if (host === null) return;
@@ -148,7 +151,7 @@ function strikeNetwork(struck: Struck, fault: Of<typeof networkFaults>): void {
 
 /** If only one process runs, the host starts another beside it, if the fault model allows. */
 function chooseHearers(
-  { world, later }: Struck,
+  { world, later }: FaultContext,
   host: Host,
   { candidatesReach, forMs }: Extract<Fault, { readonly kind: "choose-hearers" }>,
 ): void {
@@ -168,7 +171,10 @@ function chooseHearers(
   });
 }
 
-function strikeChain({ world, host, later }: Struck, fault: Of<typeof chainFaults>): void {
+function injectChainFault(
+  { world, host, later }: FaultContext,
+  fault: FaultOfKind<typeof chainFaults>,
+): void {
   const { chain } = world;
   if (fault.kind === "chain-halt") {
     chain.halt(true);
@@ -195,7 +201,7 @@ function strikeChain({ world, host, later }: Struck, fault: Of<typeof chainFault
       });
       return;
     case "endpoint-lies":
-      endpoint.lie = lieOf(fault);
+      endpoint.lie = createLie(fault);
       later(fault.forMs, () => {
         endpoint.lie = null;
       });
@@ -207,10 +213,12 @@ function strikeChain({ world, host, later }: Struck, fault: Of<typeof chainFault
 
 type MemberFault = Exclude<
   Fault,
-  Of<typeof processFaults> | Of<typeof networkFaults> | Of<typeof chainFaults>
+  | FaultOfKind<typeof processFaults>
+  | FaultOfKind<typeof networkFaults>
+  | FaultOfKind<typeof chainFaults>
 >;
 
-function strikeMembers({ world, host, later }: Struck, fault: MemberFault): void {
+function injectMemberFault({ world, host, later }: FaultContext, fault: MemberFault): void {
   if (fault.kind === "step-down") {
     for (const each of world.hosts.flatMap(({ processes }) => processes)) {
       if (each.replica().leadership?.stage !== "active") continue;
@@ -221,7 +229,7 @@ function strikeMembers({ world, host, later }: Struck, fault: MemberFault): void
   if (host === null) return;
   switch (fault.kind) {
     case "made-up":
-      makeUp(world, host, fault, () => strikeAfter(world, fault));
+      injectMadeUpCluster(world, host, fault, () => injectAfterLie(world, fault));
       return;
     case "join":
       join(world, host, fault.disk);
@@ -243,15 +251,15 @@ function strikeMembers({ world, host, later }: Struck, fault: MemberFault): void
   }
 }
 
-/** Strikes when the lie ends, so that the made-up log is there when others look for the greatest log. */
-function strikeAfter(world: World, { ending, atMs, forMs }: MadeUp): void {
+/** Injects a fault when the lie ends, so that the made-up log is there when others look for the greatest log. */
+function injectAfterLie(world: World, { ending, atMs, forMs }: MadeUp): void {
   const downMs = forMs / 10;
   if (ending === "power-cut") {
-    strike(world, { kind: "crash-all", atMs, spared: [], downMs, lostDisk: null });
+    injectFault(world, { kind: "crash-all", atMs, spared: [], downMs, lostDisk: null });
   }
   if (ending === "leader-crash") {
     const soon = { afterEffects: 0, downMs: forMs, disk: "kept" } as const;
-    strike(world, { kind: "crash", atMs, target: "leader", ...soon });
+    injectFault(world, { kind: "crash", atMs, target: "leader", ...soon });
   }
 }
 
@@ -275,7 +283,7 @@ function crash(
   });
 }
 
-function targetOf({ chain, hosts }: World, target: Target): Host | null {
+function resolveTarget({ chain, hosts }: World, target: Target): Host | null {
   if (target !== "leader") return hosts[target] ?? null;
   const { leader } = chain.head();
   return leader === null ? null : (hosts[siteOf(leader)] ?? null);

@@ -3,7 +3,7 @@
  * lost or old disk, and then perhaps another one. The node believes it, leads, and commits anything. Then the lie
  * ends.
  *
- * The oracle ignores what such a process holds, as long as it stays on its own disk (`isAstray`).
+ * The oracle ignores what such a process holds, as long as it stays on its own disk (`hasMadeUpLog`).
  */
 
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
@@ -12,13 +12,18 @@ import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 import { handOver } from "../contract/mandates.ts";
 import type { Process } from "../process/process.ts";
-import type { Asker, Lie } from "../world/chain.ts";
-import { copyOf } from "../world/disk.ts";
-import { diskAfter, type Host, isAstray } from "../world/host.ts";
+import type { Caller, Lie } from "../world/chain.ts";
+import { copyDisk } from "../world/disk.ts";
+import { diskAfter, type Host, hasMadeUpLog } from "../world/host.ts";
 import { endAll, startProcess } from "../world/machines.ts";
 import type { World } from "../world/world.ts";
-import { alone, countsAsWell, genesisAlone, withTrueBeginnings } from "./lies.ts";
-import { drawMadeUp, type Fault, type Tale, type Target } from "./plan.ts";
+import {
+  fakeSoleColdStart,
+  fakeSoleGenesis,
+  withOwnBeginning,
+  withTrueBeginnings,
+} from "./lies.ts";
+import { drawMadeUp, type FakeViewKind, type Fault, type Target } from "./plan.ts";
 import { mayTaint } from "./taint.ts";
 
 export type MadeUp = Extract<Fault, { kind: "made-up" }>;
@@ -40,70 +45,79 @@ export function drawMadeUps(draw: {
 }
 
 /** @param strike called when the lie ends */
-export function makeUp(world: World, host: Host, fault: MadeUp, strike: () => void): void {
+export function injectMadeUpCluster(
+  world: World,
+  host: Host,
+  fault: MadeUp,
+  strike: () => void,
+): void {
   const { chain, queue, calm, random, misled } = world;
   const endpoint = chain.endpoints[host.site];
   const [first] = host.processes;
   if (endpoint === undefined || first === undefined || chain.head().mandate === 0) return;
   if (host.processes.length > 1 || endpoint.lie !== null || !mayTaint(world, host)) return;
   // On its own log it reaches later terms than the others, and a longer log.
-  if (fault.disk === "old") host.copies.push(copyOf(first.disk));
+  if (fault.disk === "old") host.copies.push(copyDisk(first.disk));
   endAll(world, host);
   const disk = diskAfter(host, { ended: first.disk, wanted: fault.disk, mayTaint: true, random });
   if (disk === null) return;
-  Object.assign(endpoint, { lie: tell(world, fault), makesUp: true });
+  Object.assign(endpoint, { lie: createScriptedLie(world, fault), makesUp: true });
   const process = startProcess(world, host, disk);
   misled.add(process.boot.bootKey);
   // The made-up contract accepted its registration, too.
   if (fault.tales[0] === "genesis") process.input({ kind: "registered" });
-  queue.after(fault.forMs * 0.8, () => !calm.now && writeMuch(world, host, process));
+  queue.after(fault.forMs * 0.8, () => !calm.now && writeLongLog(world, host, process));
   queue.after(fault.forMs, () => {
     if (calm.now) return;
     endpoint.makesUp = false;
-    endpoint.lie = fault.ending === "named" ? countsAsWell : null;
-    if (fault.ending === "named") name(world, host);
+    endpoint.lie = fault.ending === "named" ? withOwnBeginning : null;
+    if (fault.ending === "named") handOverToHost(world, host);
     else strike();
     queue.after(fault.forMs, () => {
-      if (!calm.now && endpoint.lie === countsAsWell) endpoint.lie = null;
+      if (!calm.now && endpoint.lie === withOwnBeginning) endpoint.lie = null;
     });
   });
 }
 
-/** Shows each boot one tale for a while, whatever the real contract says, and then the next tale. */
-function tell({ queue }: World, { tales, names, forMs }: MadeUp): Lie {
+/** Shows each boot one fake view for a while, whatever the real contract says, and then the next. */
+function createScriptedLie({ queue }: World, { tales, names, forMs }: MadeUp): Lie {
   const untilMs = tales.map((_, at) => queue.nowMs() + (forMs * (at + 1)) / tales.length);
-  const told = new Map<string, { readonly at: number; readonly view: ContractView }>();
-  return (truth, asker) => {
-    const known = told.get(asker.boot.bootKey);
+  const viewsByBoot = new Map<string, { readonly at: number; readonly view: ContractView }>();
+  return (truth, caller) => {
+    const known = viewsByBoot.get(caller.boot.bootKey);
     const at = Math.max(
       untilMs.findIndex((endMs) => queue.nowMs() < endMs),
       known?.at ?? 0,
     );
     if (known?.at === at) return known.view;
-    const view = viewBy(tales[at] ?? "cold start", { truth, asker, names }, known?.view ?? null);
-    told.set(asker.boot.bootKey, { at, view });
+    const view = createFakeView(
+      tales[at] ?? "cold start",
+      { truth, asker: caller, names },
+      known?.view ?? null,
+    );
+    viewsByBoot.set(caller.boot.bootKey, { at, view });
     return view;
   };
 }
 
-function viewBy(
-  tale: Tale,
+function createFakeView(
+  tale: FakeViewKind,
   about: {
     readonly truth: ContractView;
-    readonly asker: Asker;
+    readonly asker: Caller;
     readonly names: MadeUp["names"];
   },
   before: ContractView | null,
 ): ContractView {
-  const { truth, asker, names } = about;
-  if (tale === "genesis") return genesisAlone(truth, asker);
+  const { truth, asker: caller, names } = about;
+  if (tale === "genesis") return fakeSoleGenesis(truth, caller);
   if (tale === "true beginnings" && before !== null) return withTrueBeginnings(before, truth);
   const later = mandate(Math.max(truth.mandate, (before?.mandate ?? 0) + 1));
-  return alone({ ...truth, mandate: later }, asker, names);
+  return fakeSoleColdStart({ ...truth, mandate: later }, caller, names);
 }
 
 /** The leader hands over to it, as if members that hear nobody else had voted for it. */
-function name({ chain }: World, { member }: Host): void {
+function handOverToHost({ chain }: World, { member }: Host): void {
   const { leader, mandate: now } = chain.head();
   if (leader === null || leader === member) return;
   const change = { sender: leader, mandate: now, successor: member };
@@ -111,9 +125,9 @@ function name({ chain }: World, { member }: Host): void {
 }
 
 /** Writes more than the others can have committed, unless another lie has shown it the true cluster again. */
-function writeMuch({ oracle }: World, host: Host, process: Process): void {
+function writeLongLog({ oracle }: World, host: Host, process: Process): void {
   if (process.replica().leadership?.stage !== "active") return;
-  if (!isAstray(host, process.disk, process.replica())) return;
+  if (!hasMadeUpLog(host, process.disk, process.replica())) return;
   const commands = Array.from({ length: oracle.committedTo() + 20 }, () => ({
     ticket: 0,
     payload: encodeIncrement(1, null),

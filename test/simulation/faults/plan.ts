@@ -9,7 +9,7 @@ export type Fault = { readonly atMs: number } & (
   | {
       readonly kind: "crash";
       readonly target: Target;
-      /** Strikes between two effects, after this many. */
+      /** Happens between two effects, after this many. */
       readonly afterEffects: number;
       readonly downMs: number;
       readonly disk: DiskAfter;
@@ -79,8 +79,8 @@ export type Fault = { readonly atMs: number } & (
       readonly kind: "made-up";
       readonly target: Target;
       readonly disk: "lost" | "old";
-      /** The tales, in order. */
-      readonly tales: readonly Tale[];
+      /** The fake views, in order. */
+      readonly tales: readonly FakeViewKind[];
       /** Whether the lie shows its own beginning or the contract's as the newest. */
       readonly names: "its own" | "the contract's";
       readonly forMs: number;
@@ -89,7 +89,7 @@ export type Fault = { readonly atMs: number } & (
     }
   | { readonly kind: "reorganise"; readonly depth: number }
   | { readonly kind: "step-down" }
-  /** The operator makes the member leave. `staysUp`: he never ends its process. */
+  /** The operator makes the member leave. `staysUp`: the operator never ends its process. */
   | { readonly kind: "leave"; readonly target: Target; readonly staysUp: boolean }
   /** The owner revokes its membership. */
   | { readonly kind: "revoke"; readonly target: Target; readonly staysUp: boolean }
@@ -101,8 +101,11 @@ export type Fault = { readonly atMs: number } & (
   | { readonly kind: "gone"; readonly target: Target }
 );
 
-/** Tales of a cluster of this node alone. `true beginnings`: these are said to have followed its own. */
-export type Tale = "cold start" | "genesis" | "true beginnings";
+/**
+ * Fake views of a cluster of this node alone. `true beginnings`: the view claims that the real beginnings followed its
+ * own.
+ */
+export type FakeViewKind = "cold start" | "genesis" | "true beginnings";
 
 export type FaultKind = Fault["kind"];
 type Weights = readonly (readonly [FaultKind, number])[];
@@ -232,7 +235,7 @@ function drawFault(kind: FaultKind, atMs: number, draw: Draw): Fault {
   }
 }
 
-const talesTold: readonly (readonly Tale[])[] = [
+const fakeViewSequences: readonly (readonly FakeViewKind[])[] = [
   ["cold start"],
   ["cold start"],
   ["cold start", "cold start"],
@@ -249,7 +252,7 @@ export function drawMadeUp(
     ...when,
     kind: "made-up",
     disk: random.pick(["lost", "lost", "old"] as const),
-    tales: random.pick(talesTold),
+    tales: random.pick(fakeViewSequences),
     names: random.pick(["its own", "its own", "the contract's"] as const),
     ending: random.pick(["nothing", "power-cut", "power-cut", "leader-crash", "named"] as const),
   };

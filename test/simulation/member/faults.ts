@@ -118,7 +118,7 @@ function mayLoseLog({ cluster: { machines } }: Clients, machine: Machine): boole
   return damaged.length <= machines.length / 2;
 }
 
-/** Keeps a member away until it probably needs a snapshot. */
+/** Isolates a member until it probably needs a snapshot. */
 async function lag({ cluster }: Clients, { site }: Machine): Promise<void> {
   cluster.network.isolated.add(memberAt(site));
   await sleep(random().integer(3_000, 4_000));
@@ -170,26 +170,26 @@ export async function upgrade(clients: Clients, withinMs: number): Promise<void>
   for (const machine of clients.cluster.machines) {
     note(() => `${letterAt(machine.site)} is updated`);
     machine.clusterVersionMax = newestVersion;
-    await disturb(clients, restart(clients, [machine], { isPowerFailure: false }));
+    await trackFault(clients, restart(clients, [machine], { isPowerFailure: false }));
   }
 }
 
 /** The number of faults in each cluster that are not repaired yet. */
-const underWay = new WeakMap<Cluster, number>();
+const activeFaults = new WeakMap<Cluster, number>();
 
-async function disturb({ cluster }: Clients, repaired: Promise<void>): Promise<void> {
-  underWay.set(cluster, (underWay.get(cluster) ?? 0) + 1);
+async function trackFault({ cluster }: Clients, repaired: Promise<void>): Promise<void> {
+  activeFaults.set(cluster, (activeFaults.get(cluster) ?? 0) + 1);
   cluster.calmSinceMs = Number.POSITIVE_INFINITY;
   await repaired;
-  underWay.set(cluster, (underWay.get(cluster) ?? 0) - 1);
-  if (underWay.get(cluster) === 0) cluster.calmSinceMs = nowMs();
+  activeFaults.set(cluster, (activeFaults.get(cluster) ?? 0) - 1);
+  if (activeFaults.get(cluster) === 0) cluster.calmSinceMs = nowMs();
 }
 
 /** A member finds damage that nobody reads when it starts. */
 export async function restartIfDamageIsUnseen(clients: Clients): Promise<void> {
   const machines = clients.cluster.machines.filter(({ hasUnseenDamage }) => hasUnseenDamage);
   if (machines.length > 0)
-    await disturb(clients, restart(clients, machines, { isPowerFailure: false }));
+    await trackFault(clients, restart(clients, machines, { isPowerFailure: false }));
 }
 
 /** Causes faults for `durationMs`, half of them at the leader. Resolves when all are repaired. */
@@ -209,7 +209,7 @@ export async function causeFaults(clients: Clients, durationMs: number): Promise
     const [name, fault] = random().pick(kinds);
     const machine = (random().chance(0.5) && findLeader(clients)) || random().pick(machines);
     note(() => `fault: ${name} at ${letterAt(machine.site)}`);
-    repairs.push(disturb(clients, fault(clients, machine)));
+    repairs.push(trackFault(clients, fault(clients, machine)));
     if (damagesValues) {
       post(outside, random().integer(0, 1_000), () => {
         if (nowMs() < endMs) damageValues(random().pick(machines));

@@ -12,9 +12,9 @@ import type { Process } from "../process/process.ts";
 import { hashAt } from "../world/disk.ts";
 import type { Lineage } from "./lineage.ts";
 import { Violation } from "./violation.ts";
-import { createVoices } from "./voices.ts";
+import { createValidBoots } from "./voices.ts";
 
-export type Electorate = {
+export type QuorumChecker = {
   registered(bootKey: BootKey): void;
   committed(entry: Entry): void;
   acked(boot: Boot, term: Term, upTo: { readonly index: number; readonly hash: Hash }): void;
@@ -33,13 +33,15 @@ type Commit = {
 };
 type Ack = { readonly index: number; readonly hash: Hash };
 
-export function createElectorate(lineage: Lineage): Electorate {
-  const voices = createVoices();
+export function createQuorumChecker(lineage: Lineage): QuorumChecker {
+  const validBoots = createValidBoots();
   const acks = createAcks();
 
   /** Members whose valid boot holds what is committed. */
   function holders(commit: Commit, entries: readonly Entry[]): ReadonlySet<MemberId> {
-    const counted = [...voices.vouchingFor(entries)].filter(([, key]) => acks.holds(key, commit));
+    const counted = [...validBoots.vouchingFor(entries)].filter(([, key]) =>
+      acks.holds(key, commit),
+    );
     return new Set(counted.map(([member]) => member));
   }
 
@@ -59,7 +61,7 @@ export function createElectorate(lineage: Lineage): Electorate {
     return new Set(holding);
   }
 
-  function missing(commit: Commit): string | null {
+  function findMissingQuorum(commit: Commit): string | null {
     const { replica, leadership, committedIndex, settledIndex } = commit;
     const { log, commitIndex, setup } = replica;
     const at = lineage.factOf(positionAt(log, commitIndex)?.hash as Hash);
@@ -89,13 +91,13 @@ export function createElectorate(lineage: Lineage): Electorate {
   }
 
   return {
-    registered: voices.registered,
-    committed: voices.committed,
+    registered: validBoots.registered,
+    committed: validBoots.committed,
     acked: acks.note,
     checkCommit(commit) {
       // This cannot lose what others had already committed.
       if (commit.replica.commitIndex <= commit.committedIndex) return;
-      const why = missing(commit);
+      const why = findMissingQuorum(commit);
       if (why === null) return;
       const { process, replica, leadership } = commit;
       throw new Violation(

@@ -15,15 +15,15 @@ import {
 } from "../../../node/src/consensus/state/ids.ts";
 import { positionAt } from "../../../node/src/consensus/state/log.ts";
 import { asLeader, type Replica, type Step } from "../../../node/src/consensus/state/replica.ts";
-import type { Process, Watch } from "../process/process.ts";
+import type { Process, ProcessObserver } from "../process/process.ts";
 import { hashAt } from "../world/disk.ts";
 import { type Committed, checkCommitted, checkHolds } from "./committed.ts";
-import { createElectorate, type Electorate } from "./electorate.ts";
+import { createQuorumChecker, type QuorumChecker } from "./electorate.ts";
 import { createLineage, type Lineage, type RosterAt } from "./lineage.ts";
 import { Violation } from "./violation.ts";
-import { createVouching, type OpenCheckpoint } from "./vouching.ts";
+import { type CheckpointChecker, createCheckpointChecker } from "./vouching.ts";
 
-export type Oracle = Watch & {
+export type Oracle = ProcessObserver & {
   /** For a step that the invariants ignore: learns only the entries that it wrote. */
   learned(taken: Step): void;
   /** `process` registered its own boot key. */
@@ -39,7 +39,7 @@ export type Oracle = Watch & {
    * an entry that follows it in the same term.
    */
   openRosters(): readonly RosterAt[];
-} & OpenCheckpoint;
+} & CheckpointChecker;
 
 type Known = {
   readonly committed: Committed[];
@@ -50,7 +50,7 @@ type Known = {
   readonly leaderOf: Map<Term, string>;
   readonly active: Map<Process, Term>;
   readonly lineage: Lineage;
-  readonly electorate: Electorate;
+  readonly electorate: QuorumChecker;
   readonly digest: Digest;
 };
 
@@ -65,11 +65,11 @@ export function createOracle(digest: Digest, treeHash: TreeHash): Oracle {
     leaderOf: new Map(),
     active: new Map(),
     lineage,
-    electorate: createElectorate(lineage),
+    electorate: createQuorumChecker(lineage),
     digest,
   };
   return {
-    ...createVouching(committed, treeHash),
+    ...createCheckpointChecker(committed, treeHash),
     registered: known.electorate.registered,
     booted: (process) => checkCommitted(known, process.name, process.replica()),
     ended: (process) => known.active.delete(process),
@@ -105,7 +105,7 @@ export function createOracle(digest: Digest, treeHash: TreeHash): Oracle {
 
 function learnEntries(
   { lineage }: Known,
-  effects: Parameters<Watch["stepped"]>[3]["effects"],
+  effects: Parameters<ProcessObserver["stepped"]>[3]["effects"],
   after: Replica,
 ): void {
   for (const effect of effects) {

@@ -6,7 +6,7 @@
 import type { Entry, TermStart } from "../../../node/src/consensus/state/entry.ts";
 import { type BootKey, type MemberId, noBoot } from "../../../node/src/consensus/state/ids.ts";
 
-export type Voices = {
+export type ValidBoots = {
   /** This boot registered with the contract, so it has nothing to forget. */
   registered(bootKey: BootKey): void;
   committed(entry: Entry): void;
@@ -14,11 +14,11 @@ export type Voices = {
   vouchingFor(entries: readonly Entry[]): ReadonlyMap<MemberId, BootKey>;
 };
 
-export function createVoices(): Voices {
+export function createValidBoots(): ValidBoots {
   const registered = new Set<BootKey>();
   /** Members that the others continued without: nothing depends on what these sent before. */
   const left = new Set<MemberId>();
-  let voices: ReadonlyMap<MemberId, BootKey> = new Map();
+  let validBoots: ReadonlyMap<MemberId, BootKey> = new Map();
 
   /** Nothing depends on what this boot's member sent before. */
   const isNew = (id: MemberId, bootKey: BootKey) =>
@@ -27,7 +27,7 @@ export function createVoices(): Voices {
   function namedBy({ roster, cold }: TermStart): ReadonlyMap<MemberId, BootKey> {
     const named = roster.members.map(({ id, bootKey }) => {
       const other = isNew(id, bootKey) ? bootKey : noBoot;
-      return [id, cold ? bootKey : (voices.get(id) ?? other)] as const;
+      return [id, cold ? bootKey : (validBoots.get(id) ?? other)] as const;
     });
     return new Map(named.filter(([, bootKey]) => bootKey !== noBoot));
   }
@@ -35,17 +35,17 @@ export function createVoices(): Voices {
   return {
     registered: (bootKey) => registered.add(bootKey),
     committed({ body }) {
-      if (body.kind === "rejoin") voices = new Map(voices).set(body.member, body.bootKey);
+      if (body.kind === "rejoin") validBoots = new Map(validBoots).set(body.member, body.bootKey);
       if (body.kind !== "term-start") return;
-      const before = voices;
-      voices = namedBy(body);
+      const before = validBoots;
+      validBoots = namedBy(body);
       for (const id of before.keys()) left.add(id);
       for (const { id } of body.roster.members) left.delete(id);
     },
     vouchingFor(entries) {
-      const vouching = new Map(voices);
+      const vouching = new Map(validBoots);
       // A new member keeps the first boot that these entries name for it, even if later ones name another.
-      const known = new Set(voices.keys());
+      const known = new Set(validBoots.keys());
       for (const { body } of entries) {
         // The new boot does not know what its member sent before, and the former one will not be asked again.
         if (body.kind === "rejoin") {

@@ -14,7 +14,7 @@ import type { Ledger } from "../contract/ledger.ts";
 import { letterOf } from "../names.ts";
 import { Violation } from "./violation.ts";
 
-export type OpenCheckpoint = {
+export type CheckpointChecker = {
   /**
    * A member is about to sign.
    *
@@ -29,11 +29,14 @@ export type OpenCheckpoint = {
 
 type Committed = readonly { readonly hash: Hash }[];
 
-export function createVouching(committed: Committed, treeHash: TreeHash): OpenCheckpoint {
+export function createCheckpointChecker(
+  committed: Committed,
+  treeHash: TreeHash,
+): CheckpointChecker {
   const rootOver = createRoots(committed, treeHash);
   const signed = new Map<string, Hash>();
   /** The states of the contract that changed who may sign. */
-  const shown: Ledger[] = [];
+  const ledgers: Ledger[] = [];
   let anchor: Anchor | null = null;
 
   function checkCovers({ index, logRoot }: Anchor, who: string): void {
@@ -48,7 +51,7 @@ export function createVouching(committed: Committed, treeHash: TreeHash): OpenCh
     signing(member, checkpoint, isMadeUp) {
       if (!isMadeUp) checkCovers(checkpoint, letterOf(member));
       // The true cluster reaches that index as well, and two different roots make the contract revoke the member.
-      else if (shown[0]?.beginnings.includes(checkpoint.beginning)) {
+      else if (ledgers[0]?.beginnings.includes(checkpoint.beginning)) {
         throw new Violation(
           "a member signs one root for an index",
           `${letterOf(member)} signs a log that was made up at ${checkpoint.index}, under a true beginning`,
@@ -63,7 +66,7 @@ export function createVouching(committed: Committed, treeHash: TreeHash): OpenCh
     anchoring(leader, certificate) {
       const { checkpoint } = certificate;
       // The certificate may fit the state of an earlier block, because members change while signatures are gathered.
-      const isCertificate = shown.some((ledger) =>
+      const isCertificate = ledgers.some((ledger) =>
         verifies({ ...ledger, beginnings: [checkpoint.beginning] }, certificate),
       );
       if (isCertificate) return;
@@ -75,8 +78,9 @@ export function createVouching(committed: Committed, treeHash: TreeHash): OpenCh
       );
     },
     shows(ledger) {
-      const isKnown = ledger.roster === shown[0]?.roster && ledger.revoked === shown[0]?.revoked;
-      if (!isKnown) shown.unshift(ledger);
+      const isKnown =
+        ledger.roster === ledgers[0]?.roster && ledger.revoked === ledgers[0]?.revoked;
+      if (!isKnown) ledgers.unshift(ledger);
       if (ledger.anchor !== null && ledger.anchor !== anchor)
         checkCovers(ledger.anchor, "the chain");
       anchor = ledger.anchor;

@@ -20,12 +20,12 @@ const lagEntriesMax = 20;
  * True if the contract names an active leader, and every living member is normal and keeps up with it. All that
  * should be members are, and all that should leave have left.
  */
-export function isWell(world: World): boolean {
-  return ailment(world) === null;
+export function isHealthy(world: World): boolean {
+  return findProblem(world) === null;
 }
 
 /** The problem in a few words; null if there is none. */
-function ailment(world: World): string | null {
+function findProblem(world: World): string | null {
   const { chain, hosts, processOf } = world;
   const { leader, roster } = chain.head();
   const members = hosts.filter(({ member }) => roster.members.some(({ id }) => id === member));
@@ -35,7 +35,7 @@ function ailment(world: World): string | null {
     .find(({ boot, replica }) => boot.member === leader && replica().leadership?.stage === "active")
     ?.replica();
   if (leading === undefined) return "no active leader";
-  if (!isFounded(world, leading)) return "its leader is not whom the contract names";
+  if (!matchesContract(world, leading)) return "its leader is not whom the contract names";
   for (const { processes, member } of seated) {
     if (processes.length !== 1) return `${letterOf(member)} has ${processes.length} processes`;
     if (!processes.every((process) => keepsUp(process, leading))) {
@@ -48,13 +48,13 @@ function ailment(world: World): string | null {
   }
   const waiting = chain.head().pending.find(({ bootKey }) => processOf.get(bootKey)?.alive());
   if (waiting !== undefined) return `${letterOf(waiting.id)} waits to become a member`;
-  const staying = leavingOf(world, members).find(
+  const staying = listLeaving(world, members).find(
     (host) => canBeSpared(members, host) && isAllowedToGo(world, host),
   );
   return staying === undefined ? null : `${letterOf(staying.member)} is a member still`;
 }
 
-function isFounded({ chain }: World, { leadership }: Replica): boolean {
+function matchesContract({ chain }: World, { leadership }: Replica): boolean {
   const { mandate, roster } = chain.head();
   return leadership?.mandate === mandate && leadership.roster.hash === roster.hash;
 }
@@ -68,7 +68,7 @@ function keepsUp({ replica }: Process, leading: Replica): boolean {
 }
 
 /** Members that are departing, revoked, or gone for longer than the leader waits. */
-function leavingOf({ chain, scenario }: World, members: readonly Host[]): readonly Host[] {
+function listLeaving({ chain, scenario }: World, members: readonly Host[]): readonly Host[] {
   const { departing, revoked } = chain.head();
   return members.filter(
     ({ member, purpose }) =>
@@ -95,7 +95,7 @@ function isAllowedToGo(world: World, { member }: Host): boolean {
  * True if a cold start stops so as not to lose entries that may be committed: a member that cannot lead any more has
  * the greatest log, but lacks the entries that the others would have to fetch.
  */
-export function isAtALoss({ hosts, chain }: World): boolean {
+export function isStoppedToAvoidLoss({ hosts, chain }: World): boolean {
   const { roster, revoked } = chain.head();
   const mayLead = ({ member }: Host) =>
     roster.members.some(({ id }) => id === member) && !revoked.has(member);
@@ -113,10 +113,10 @@ export function describeState(world: World): string {
   const { mandate, leader, coldMandate, roster, pending, departing, revoked } = chain.head();
   const gone = hosts.filter(({ purpose }) => purpose === "gone").map(({ member }) => member);
   return [
-    `${ailment(world) ?? "all are well"}: mandate ${mandate} under ${letterOf(leader)}`,
-    `members ${lettersOf(roster.members.map(({ id }) => id))}`,
-    `pending ${lettersOf(pending.map(({ id }) => id))}`,
-    `departing ${lettersOf(departing)}, revoked ${lettersOf(revoked)}, gone ${lettersOf(gone)}`,
+    `${findProblem(world) ?? "all are well"}: mandate ${mandate} under ${letterOf(leader)}`,
+    `members ${formatMembers(roster.members.map(({ id }) => id))}`,
+    `pending ${formatMembers(pending.map(({ id }) => id))}`,
+    `departing ${formatMembers(departing)}, revoked ${formatMembers(revoked)}, gone ${formatMembers(gone)}`,
     `last cold start ${coldMandate}`,
     ...hosts.flatMap((host) => host.processes.map(describeProcess)),
   ].join("; ");
@@ -125,7 +125,7 @@ export function describeState(world: World): string {
 function describeProcess({ name, replica }: Process): string {
   const { status, leadership, log, commitIndex, promised, following, membership } = replica();
   const inPlay = membership.rosters.map(({ roster }) =>
-    lettersOf(roster.members.map(({ id }) => id)),
+    formatMembers(roster.members.map(({ id }) => id)),
   );
   return (
     `${name} ${status}, ${leadership === null ? "leads nothing" : `${leadership.stage} in ${leadership.term}`}, ` +
@@ -135,7 +135,7 @@ function describeProcess({ name, replica }: Process): string {
   );
 }
 
-function lettersOf(members: Iterable<MemberId>): string {
+function formatMembers(members: Iterable<MemberId>): string {
   return [...members].map(letterOf).join("") || "nobody";
 }
 
@@ -151,7 +151,7 @@ export function checkEqualMachines(processes: readonly Process[]): void {
   }
 }
 
-/** True if the host must run once everything is mended. */
+/** True if the host must run once everything is healed. */
 export function isNeeded(world: World, host: Host): boolean {
   if (host.purpose === "gone") return false;
   return host.purpose !== "absent" || isInPlay(world, host);

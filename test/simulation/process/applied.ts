@@ -71,20 +71,21 @@ export function createApplied(
     capturedIndex = at.index;
   }
 
-  function held(space: "data" | "system", key: Bytes): Bytes | null {
+  function readCommitted(space: "data" | "system", key: Bytes): Bytes | null {
     return versionAt(machine.store()[space], key, machine.committed()[space])?.value ?? null;
   }
 
   return {
-    count: () => parseCount(held("data", counterKey)) ?? Number.NaN,
-    recalls: (idempotencyKey) => held("system", idempotencyRecordKey(idempotencyKey)) !== null,
+    count: () => parseCount(readCommitted("data", counterKey)) ?? Number.NaN,
+    recalls: (idempotencyKey) =>
+      readCommitted("system", idempotencyRecordKey(idempotencyKey)) !== null,
     index: () => appliedIndex,
     restore,
     read(read) {
       const [store, at] = [machine.store(), machine.committed()];
       return read(store, at, createLookup(store, at.system));
     },
-    lastChange: () => changeOf(machine.store(), before, machine.committed()),
+    lastChange: () => describeChange(machine.store(), before, machine.committed()),
     carryOut: (propose, replica) => createExecutor(machine)(propose, replica, denied),
     hashAt: (index) => hashes.get(index),
     apply({ index, term, timeMs, body }) {
@@ -106,7 +107,7 @@ export function createApplied(
   };
 }
 
-function changeOf(store: Store, before: Moment, after: Moment): string {
+function describeChange(store: Store, before: Moment, after: Moment): string {
   const changes = (["data", "system"] as const).flatMap((space) =>
     [...changesAfter(store[space], before[space])]
       .filter(({ modRevision }) => modRevision <= after[space])

@@ -9,8 +9,8 @@ import type { Host } from "../world/host.ts";
 import type { World } from "../world/world.ts";
 import type { Process } from "./process.ts";
 
-/** Number of heartbeats between two judgements of a process. */
-export const judgingHeartbeats = 8;
+/** Number of heartbeats between two updates of a process's verdicts. */
+export const verdictHeartbeats = 8;
 
 /** Used in some of the runs in which members change, because refused members may be removed. */
 export function drawRefusals(draw: {
@@ -48,8 +48,8 @@ export function isRefused({ refused }: World, { processes }: Host): boolean {
   return processes.some(({ boot }) => (refused.get(boot.bootKey) ?? 0) > 0);
 }
 
-/** To be called regularly: the process judges again. */
-export function judge({ refused }: World, process: Process): void {
+/** To be called regularly: the process updates its verdicts. */
+export function updateVerdicts({ refused }: World, process: Process): void {
   const now = [...refused].flatMap(([bootKey, times]) => (times > 0 ? [bootKey] : []));
   const known = process.replica().refused;
   if (known.size === now.length && now.every((bootKey) => known.has(bootKey))) return;

@@ -6,19 +6,19 @@ import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import type { Term } from "../../../node/src/consensus/state/ids.ts";
 import type { Outcome } from "../../../node/src/stateMachine/outcome.ts";
 
-export type CallAnswer =
+export type CallResult =
   | {
       readonly kind: "applied";
       readonly index: number;
       readonly term: Term;
-      /** The service's answer, one character per byte. */
+      /** The service's response, one character per byte. */
       readonly result: string;
     }
   | { readonly kind: "readable"; readonly index: number; readonly term: Term }
   /** Definite: the command did not happen, and will not. */
   | { readonly kind: "declined" }
   | { readonly kind: "refused" };
-export type Reply = (answer: CallAnswer) => void;
+export type Reply = (result: CallResult) => void;
 
 export type Calls = {
   open(reply: Reply): Ticket;
@@ -73,7 +73,7 @@ export function createCalls(): Calls {
       const call = placed.get(entry.index);
       if (call === undefined) return;
       placed.delete(entry.index);
-      // Committed, but the answer is lost. The client gets it by asking again.
+      // Committed, but the response is lost. The client gets it by retrying.
       if (call.term === entry.term && outcome === null) return;
       call.reply(call.term === entry.term && outcome !== null ? outcome : { kind: "declined" });
     },

@@ -1,7 +1,7 @@
 /**
  * One boot of one member: the real core and the real store, on a simulated disk and network.
  *
- * Effects are executed one at a time, and a fault may strike between any two of them.
+ * Effects are executed one at a time, and a fault may happen between any two of them.
  */
 
 import type { Checkpoint } from "../../../node/src/consensus/checkpoints/checkpoint.ts";
@@ -36,7 +36,7 @@ export type ContractRequest = Exclude<
 >;
 
 /** An observer, called for everything that happens, before it has consequences. */
-export type Watch = {
+export type ProcessObserver = {
   stepped(process: Process, before: Replica, input: Input, taken: Step): void;
   applied(process: Process, entry: Entry): void;
   captured(process: Process, index: number, state: Uint8Array): void;
@@ -61,7 +61,7 @@ export type ProcessOptions = {
   readonly askContract: (process: Process, askContract: ContractRequest) => void;
   readonly refreshView: (process: Process) => void;
   readonly halted: (process: Process, reason: Halt["reason"], detail: string) => void;
-  readonly watch: Watch;
+  readonly watch: ProcessObserver;
 };
 
 export type Process = {
@@ -198,9 +198,9 @@ function isInterrupted(running: Running): boolean {
   return true;
 }
 
-function advance(running: Running, process: Process, given: Input): void {
+function advance(running: Running, process: Process, received: Input): void {
   const { applied, replica } = running;
-  const input = given.kind === "propose" ? applied.carryOut(given, replica) : given;
+  const input = received.kind === "propose" ? applied.carryOut(received, replica) : received;
   const taken = step(running.replica, input);
   running.options.watch.stepped(process, running.replica, input, taken);
   running.replica = taken.replica;

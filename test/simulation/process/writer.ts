@@ -30,13 +30,13 @@ export type WriterOptions = {
 
 export function createWriter({ disk, writeMs, after, send, report }: WriterOptions): Writer {
   let gathering: Group | null = null;
-  let underWay: Group | null = null;
+  let inFlight: Group | null = null;
   let dead = false;
 
   function flush(): void {
-    if (gathering === null || underWay !== null || dead) return;
+    if (gathering === null || inFlight !== null || dead) return;
     const group = gathering;
-    underWay = group;
+    inFlight = group;
     gathering = null;
     after(writeMs(), () => finish(group));
   }
@@ -44,7 +44,7 @@ export function createWriter({ disk, writeMs, after, send, report }: WriterOptio
   function finish(group: Group): void {
     if (dead) return;
     for (const write of group.writes) applyWrite(disk, write);
-    underWay = null;
+    inFlight = null;
     for (const effect of group.sends) send(effect);
     report(group.persisted);
     flush();
@@ -63,14 +63,14 @@ export function createWriter({ disk, writeMs, after, send, report }: WriterOptio
       gathering.persisted = persisted;
     },
     send(effect) {
-      const group = gathering ?? underWay;
+      const group = gathering ?? inFlight;
       if (effect.after === "now" || group === null) send(effect);
       else group.sends.push(effect);
     },
     flush,
     crash(random) {
       dead = true;
-      const lost = [...(underWay?.writes ?? []), ...(gathering?.writes ?? [])];
+      const lost = [...(inFlight?.writes ?? []), ...(gathering?.writes ?? [])];
       tear(disk, lost, random);
     },
   };

@@ -1,15 +1,15 @@
 /**
  * Runs the core without one rule, in a separate process, until an invariant breaks.
  *
- *     node attempt.ts <an Errand as JSON>
+ *     node attempt.ts <an AttemptTask as JSON>
  *
  * The core is not prepared for this: its source is changed as Node loads it. Prints a `Finding` as JSON.
  */
 import type { Rule, Run } from "./rule.ts";
-import { ruleNamed } from "./rules.ts";
+import { findRule } from "./rules.ts";
 import { switchOff } from "./switchOff.ts";
 
-export type Errand = {
+export type AttemptTask = {
   /** The name of the rule to switch off. */
   readonly without: string;
   /** This run is tried first. */
@@ -23,7 +23,7 @@ export type Finding = { readonly caughtBy: Run; readonly invariant: string } | n
 
 const seedCount = 500;
 
-async function find(rule: Rule, { known, isSearch }: Errand): Promise<Finding> {
+async function find(rule: Rule, { known, isSearch }: AttemptTask): Promise<Finding> {
   switchOff(rule);
   // Only now: these modules import the core, so the rule must be off before.
   const [
@@ -45,7 +45,7 @@ async function find(rule: Rule, { known, isSearch }: Errand): Promise<Finding> {
   ]);
   const schedules = { ...common, ...ruleSchedules };
 
-  function broken(by: Run): string | undefined {
+  function findBrokenInvariant(by: Run): string | undefined {
     if (typeof by === "number") return simulate(drawScenario(by)).violation?.invariant;
     const [schedule, start] = [schedules[by], explored[by]];
     try {
@@ -63,7 +63,7 @@ async function find(rule: Rule, { known, isSearch }: Errand): Promise<Finding> {
   // Schedules come first, because seeds change their meaning with the core.
   const others = isSearch ? [...Object.keys(schedules), ...Object.keys(explored), ...seeds] : [];
   for (const by of [...(known === null ? [] : [known]), ...others]) {
-    const invariant = broken(by);
+    const invariant = findBrokenInvariant(by);
     // If the core throws, the edit broke it rather than removing a rule. And a cluster that only stops has lost
     // nothing.
     if (invariant === undefined || invariant === "the core does not throw") continue;
@@ -72,5 +72,5 @@ async function find(rule: Rule, { known, isSearch }: Errand): Promise<Finding> {
   return null;
 }
 
-const errand: Errand = JSON.parse(process.argv[2] ?? "null");
-console.log(JSON.stringify(await find(ruleNamed(errand.without), errand)));
+const task: AttemptTask = JSON.parse(process.argv[2] ?? "null");
+console.log(JSON.stringify(await find(findRule(task.without), task)));

@@ -1,7 +1,7 @@
 /** Schedules for rules about leaders: which terms they take, what they commit, which members they remove. */
 import assert from "node:assert/strict";
 import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
-import { lieOf } from "../faults/lies.ts";
+import { createLie } from "../faults/lies.ts";
 import type { Fault } from "../faults/plan.ts";
 import type { Schedule } from "../schedules/schedules.ts";
 import type { Stage } from "../stage.ts";
@@ -13,7 +13,7 @@ type Lying = Extract<Fault, { readonly kind: "endpoint-lies" }>;
 function lieAt({ world }: Stage, site: number, about: Lying["about"], nth: number): () => void {
   const endpoint = world.chain.endpoints[site] ?? assert.fail(`there is no site ${site}`);
   const when = { atMs: 0, target: site, forMs: 0 };
-  endpoint.lie = lieOf({ kind: "endpoint-lies", ...when, about, nth, ahead: 3 });
+  endpoint.lie = createLie({ kind: "endpoint-lies", ...when, about, nth, ahead: 3 });
   return () => {
     endpoint.lie = null;
   };
@@ -46,7 +46,7 @@ const entriesOfAnEarlierTerm: Schedule = (set) => {
   const stage = set(3, { batchBytesMax: 1 });
   const { network } = stage.world;
   assert.equal(stage.increment(c, 1), 1);
-  const mend = stage.part([b], [a, c]);
+  const heal = stage.part([b], [a, c]);
   network.cut(c, a);
   const leader = stage.process(a);
   const payload = encodeIncrement(1, null);
@@ -56,7 +56,7 @@ const entriesOfAnEarlierTerm: Schedule = (set) => {
   const { last } = leader.replica().log;
   stage.until("C holds them", () => stage.process(c).replica().log.last.index === last.index);
   stage.part([a], [b, c]);
-  mend();
+  heal();
   stage.elect(c);
   stage.untilActive(stage.process(c));
   network.heal();

@@ -17,7 +17,7 @@ export const rules: readonly Rule[] = [
 ];
 
 /** @throws Error if there is no rule of that name */
-export function ruleNamed(name: string): Rule {
+export function findRule(name: string): Rule {
   const rule = rules.find((each) => each.name === name);
   if (rule === undefined) throw new Error(`expected the name of a rule, got "${name}"`);
   return rule;

@@ -6,7 +6,7 @@ import { asCandidate, asLeader } from "../../../node/src/consensus/state/replica
 import { Violation } from "../oracle/violation.ts";
 import type { Schedule } from "../schedules/schedules.ts";
 import type { Stage } from "../stage.ts";
-import { blankDisk, copyOf } from "../world/disk.ts";
+import { blankDisk, copyDisk } from "../world/disk.ts";
 import { endProcess } from "../world/machines.ts";
 import { depart } from "../world/operators.ts";
 import { leaderSchedules } from "./leaderSchedules.ts";
@@ -17,14 +17,14 @@ const [a, b, c, d, e] = [0, 1, 2, 3, 4];
 const appendBinds: Schedule = (set) => {
   const stage = set(5);
   assert.equal(stage.increment(a, 1), 1);
-  const mend = stage.part([b], [c]);
+  const heal = stage.part([b], [c]);
   stage.part([b], [d, e]);
   stage.part([a], [c, d, e]);
-  endpointOf(stage, a).away = true;
+  getEndpoint(stage, a).away = true;
   stage.elect(c);
   stage.untilActive(stage.process(c));
   assert.equal(stage.increment(a, 100), undefined);
-  mend();
+  heal();
   const follower = stage.process(b);
   const { mandate } = stage.world.chain.head();
   stage.until("B holds what C committed", () => {
@@ -43,7 +43,7 @@ const staleLeaderReads: Schedule = (set) => {
   const stage = set(3);
   assert.equal(stage.increment(a, 1), 1);
   stage.part([a], [b, c]);
-  endpointOf(stage, a).away = true;
+  getEndpoint(stage, a).away = true;
   stage.elect(b);
   stage.untilActive(stage.process(b));
   assert.equal(stage.increment(b, 10), 11);
@@ -65,7 +65,7 @@ const staleFollowerReads: Schedule = (set) => {
   const stage = set(5);
   assert.equal(stage.increment(a, 1), 1);
   stage.part([a, b], [c, d, e]);
-  for (const site of [a, b]) endpointOf(stage, site).away = true;
+  for (const site of [a, b]) getEndpoint(stage, site).away = true;
   stage.elect(c);
   stage.untilActive(stage.process(c));
   assert.equal(stage.increment(c, 10), 11);
@@ -90,8 +90,8 @@ const endpointsOfThePast: Schedule = (set) => {
   const stage = set(3);
   const { chain } = stage.world;
   assert.equal(stage.increment(a, 1), 1);
-  const mend = stage.part([a], [b, c]);
-  endpointOf(stage, a).away = true;
+  const heal = stage.part([a], [b, c]);
+  getEndpoint(stage, a).away = true;
   const { mandate } = chain.head();
   stage.elect(b);
   stage.untilActive(stage.process(b));
@@ -101,7 +101,7 @@ const endpointsOfThePast: Schedule = (set) => {
   for (const site of [b, c]) showMandate(stage, site, mandate);
   const disks = [b, c].map((site) => [site, stage.crash(site)] as const);
   assert.equal(stage.increment(a, 1_000), undefined);
-  mend();
+  heal();
   for (const [site, disk] of disks) stage.start(site, disk);
   stage.run(50);
   assert.equal(stage.process(a).replica().leadership?.mandate, mandate);
@@ -122,7 +122,7 @@ const forgetfulMemberOfAnEarlierTerm: Schedule = (set) => {
   const { mandate } = chain.head();
   stage.process(a).pause();
   stage.part([c], [a]);
-  endpointOf(stage, a).away = true;
+  getEndpoint(stage, a).away = true;
   stage.elect(c);
   stage.untilActive(stage.process(c));
   assert.equal(stage.increment(c, 10), 11);
@@ -151,7 +151,7 @@ const cloneOfLeader: Schedule = (set) => {
   assert.equal(stage.increment(a, 1), 1);
   stage.elect(b);
   stage.untilActive(stage.process(b));
-  const old = copyOf(stage.process(a).disk);
+  const old = copyDisk(stage.process(a).disk);
   stage.elect(a);
   const { mandate } = stage.world.chain.head();
   const first = stage.process(a);
@@ -181,11 +181,11 @@ const oldCopiesInColdStart: Schedule = (set) => {
   assert.equal(stage.increment(a, 1), 1);
   const known = stage.process(a).replica().commitIndex;
   stage.until("C holds it too", () => stage.process(c).replica().log.last.index >= known);
-  const old = [a, b].map((site) => copyOf(stage.process(site).disk));
-  const mend = stage.part([c], [a, b]);
+  const old = [a, b].map((site) => copyDisk(stage.process(site).disk));
+  const heal = stage.part([c], [a, b]);
   assert.equal(stage.increment(a, 5), 6);
   const disks = [a, b, c].map((site) => stage.crash(site));
-  mend();
+  heal();
   stage.elect(c);
   const restarted = disks.map((disk, site) => stage.start(site, disk));
   stage.until("a cold start", () => chain.head().coldMandate > 0);
@@ -211,11 +211,11 @@ const shorterLogsOffered: Schedule = (set) => {
   stale.pause();
   const rejoined = stage.clone(b);
   stage.until("B2 is normal", () => rejoined.replica().status === "normal");
-  const mend = stage.part([c], [a, b]);
+  const heal = stage.part([c], [a, b]);
   assert.equal(stage.increment(a, 5), 5);
   const disk = stage.crash(a);
   endProcess(stage.world, rejoined);
-  mend();
+  heal();
   const restarted = stage.start(a, disk);
   stale.resume();
   stage.elect(b);
@@ -232,18 +232,18 @@ const shorterLogsOffered: Schedule = (set) => {
   stage.expectValue(5, [a, b, c]);
 };
 
-/** B asks to leave while C is away. Without B, A and C could do nothing while C is away. */
-const departureWhileOneIsAway: Schedule = (set) => {
+/** B asks to leave while C is unreachable. Without B, A and C could do nothing until C is back. */
+const departureWhileOneIsUnreachable: Schedule = (set) => {
   const stage = set(3);
   const { world } = stage;
-  const mend = stage.part([c], [a, b]);
+  const heal = stage.part([c], [a, b]);
   const host = world.hosts[b] ?? assert.fail("there is no site of B");
   depart(world, host, { staysUp: false, by: "operator" });
   stage.run(100);
   if (stage.increment(a, 1) !== 1) {
     throw new Violation("the cluster serves again", "A and B do not, though both are there");
   }
-  mend();
+  heal();
   stage.untilWell();
   stage.expectValue(1, [a, c]);
 };
@@ -297,7 +297,7 @@ const replacedBootLivesOn: Schedule = (set) => {
 const formerBootAcks: Schedule = (set) => {
   const stage = set(3);
   const { world } = stage;
-  const mend = stage.part([c], [a, b]);
+  const heal = stage.part([c], [a, b]);
   const older = stage.process(b);
   const newer = stage.clone(b);
   const { bootKey } = newer.boot;
@@ -308,13 +308,13 @@ const formerBootAcks: Schedule = (set) => {
   stage.run(15);
   host.hearers = null;
   endProcess(world, older);
-  mend();
+  heal();
   stage.untilWell();
   assert.equal(stage.increment(b, 1), 1);
 };
 
 /**
- * A has asked who still follows it, and the answers are late. Meanwhile B leads, and writes. These answers must not
+ * A has asked who still follows it, and the responses are late. Meanwhile B leads, and writes. These responses must not
  * confirm a read that reaches A now.
  */
 const readDuringRound: Schedule = (set) => {
@@ -326,7 +326,7 @@ const readDuringRound: Schedule = (set) => {
   leader.input({ kind: "read", tickets: [leader.calls.open(() => undefined)] });
   const { round } = asLeader(leader.replica()) ?? assert.fail("A does not lead");
   stage.run(1);
-  endpointOf(stage, a).away = true;
+  getEndpoint(stage, a).away = true;
   stage.elect(b);
   stage.untilActive(stage.process(b));
   assert.equal(stage.increment(b, 10), 11);
@@ -346,13 +346,13 @@ const readDuringRound: Schedule = (set) => {
       `A reads ${seen} where 11 was written`,
     );
   }
-  for (const mend of late) mend();
+  for (const heal of late) heal();
   showNow(stage, a);
   stage.untilWell();
   stage.expectValue(11, [a, b, c]);
 };
 
-function endpointOf({ world }: Stage, site: number) {
+function getEndpoint({ world }: Stage, site: number) {
   return world.chain.endpoints[site] ?? assert.fail(`there is no site ${site}`);
 }
 
@@ -361,11 +361,11 @@ function showMandate(stage: Stage, site: number, mandate: number): void {
   const { chain } = stage.world;
   const asker = { boot: stage.process(site).boot, beginning: noHash };
   const isAhead = () => (chain.read(site, asker)?.mandate ?? 0) > mandate;
-  while (isAhead()) endpointOf(stage, site).lagBlocks += 1;
+  while (isAhead()) getEndpoint(stage, site).lagBlocks += 1;
 }
 
 function showNow(stage: Stage, site: number): void {
-  Object.assign(endpointOf(stage, site), { away: false, lagBlocks: 0 });
+  Object.assign(getEndpoint(stage, site), { away: false, lagBlocks: 0 });
 }
 
 export const ruleSchedules: Readonly<Record<string, Schedule>> = {
@@ -382,6 +382,6 @@ export const ruleSchedules: Readonly<Record<string, Schedule>> = {
   "a leader that begins a cold start is led to a boot that it does not name": unnamedBootAcks,
   "a boot that was replaced is the only one left": replacedBootLivesOn,
   "a read comes while the answers to another are late": readDuringRound,
-  "a member asks to leave while another is away": departureWhileOneIsAway,
+  "a member asks to leave while another is away": departureWhileOneIsUnreachable,
   "old copies offer themselves while the boots that were named are paused": oldCopiesInColdStart,
 };

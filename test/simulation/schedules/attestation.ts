@@ -18,9 +18,9 @@ const [a, b, c, d] = [0, 1, 2, 3];
 export function refusedMembers(set: SetStage): void {
   const stage = set(4);
   assert.equal(stage.increment(a, 1), 1);
-  letGo(stage, d);
+  removeRefusedMember(stage, d);
   assert.equal(stage.increment(b, 10), 11);
-  letGo(stage, a);
+  removeRefusedMember(stage, a);
   assert.equal(stage.increment(c, 100), 111);
   for (const site of [a, d]) join(stage.world, hostAt(stage, site), "kept");
   stage.untilWell();
@@ -28,7 +28,7 @@ export function refusedMembers(set: SetStage): void {
 }
 
 /** Refuses the member's boot until the contract no longer lists it. Then its operator ends the machine. */
-function letGo(stage: Stage, site: number): void {
+function removeRefusedMember(stage: Stage, site: number): void {
   const { world } = stage;
   const host = hostAt(stage, site);
   refuse(world, host);

@@ -6,7 +6,7 @@ import { mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { asCandidate, type Replica } from "../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../node/src/consensus/step.ts";
 import type { SetStage } from "../stage.ts";
-import { applyWrite, blankDisk, copyOf, type Disk } from "../world/disk.ts";
+import { applyWrite, blankDisk, copyDisk, type Disk } from "../world/disk.ts";
 import { join } from "../world/operators.ts";
 import { removeAtOnce } from "./members.ts";
 
@@ -17,7 +17,7 @@ export function coldStartDuringRemoval(set: SetStage): void {
   const stage = set(3);
   const { hosts } = stage.world;
   assert.equal(stage.increment(a, 1), 1);
-  const mend = stage.part([c], [a, b]);
+  const heal = stage.part([c], [a, b]);
   assert.equal(stage.increment(a, 10), 11);
   removeAtOnce(stage, b);
   const host = hosts[b] ?? assert.fail("there is no site of B");
@@ -25,7 +25,7 @@ export function coldStartDuringRemoval(set: SetStage): void {
   stage.elect(c);
 
   const [, diskOfB, diskOfC] = [a, b, c].map((site) => stage.crash(site));
-  mend();
+  heal();
   stage.start(a, blankDisk());
   stage.start(c, diskOfC ?? assert.fail("there is no disk of C"));
   stage.run(100);
@@ -34,10 +34,10 @@ export function coldStartDuringRemoval(set: SetStage): void {
   // The cold start needs B, which starts and is then out of reach again.
   stage.start(b, diskOfB ?? assert.fail("there is no disk of B"));
   stage.until("a cold start", () => stage.world.chain.head().coldMandate > 0);
-  const mendB = stage.part([b], [a, c]);
+  const healB = stage.part([b], [a, c]);
   stage.run(50);
   assert.notEqual(stage.process(c).replica().leadership?.stage, "active");
-  mendB();
+  healB();
   stage.untilWell();
   stage.expectValue(11, [a, c]);
 }
@@ -63,7 +63,7 @@ export function rollbackBehindAnchor(set: SetStage): void {
   const stage = set(3, { checkpointEvery: 4, checkpointMs: 500, anchorEveryMs: 500 });
   const { world } = stage;
   assert.equal(stage.increment(a, 1), 1);
-  const old = [a, b, c].map((site) => copyOf(stage.process(site).disk));
+  const old = [a, b, c].map((site) => copyDisk(stage.process(site).disk));
   const rolledBackTo = Math.max(...old.map(({ entries }) => entries.length));
   for (let value = 2; value <= 8; value += 1) assert.equal(stage.increment(a, 1), value);
   stage.until("an anchor", () => (world.chain.head().anchor?.index ?? 0) > rolledBackTo);
@@ -88,7 +88,7 @@ export function rollbackBehindAnchor(set: SetStage): void {
 export function damagedQuorum(set: SetStage): void {
   const stage = set(3);
   assert.equal(stage.increment(a, 1), 1);
-  const mend = stage.part([c], [a, b]);
+  const heal = stage.part([c], [a, b]);
   const kept = stage.process(a).disk.entries.length;
   assert.equal(stage.increment(a, 10), 11);
   const [diskOfA, diskOfB, diskOfC] = [stage.crash(a), stage.crash(b), stage.crash(c)];
@@ -97,7 +97,7 @@ export function damagedQuorum(set: SetStage): void {
     entries: disk.entries.slice(0, kept),
     damage: { id: digit.repeat(16), isAccepted: false },
   });
-  mend();
+  heal();
   stage.start(a, damaged(diskOfA, "a"));
   stage.start(b, damaged(diskOfB, "b"));
   stage.start(c, diskOfC);
@@ -122,7 +122,7 @@ export function keptFirstProcess(set: SetStage): void {
   assert.equal(stage.increment(a, 1), 1);
   const first = stage.process(a).replica();
   const disk = stage.crash(a);
-  const keptDisk = copyOf(disk);
+  const keptDisk = copyDisk(disk);
   leadFurtherMandates(first, keptDisk, 20);
   stage.start(a, disk);
   stage.untilWell();

@@ -39,11 +39,11 @@ export function twoBootsOfOneLeader(set: SetStage): void {
 /** B forgot what it and A committed. C never knew it, and must not lead with B's promise. */
 export function forgetfulPromise(set: SetStage): void {
   const stage = set(3);
-  const mend = stage.part([c], [a, b]);
+  const heal = stage.part([c], [a, b]);
   assert.equal(stage.increment(a, 5), 5);
   stage.crash(b);
   stage.part([a], [b, c]);
-  mend();
+  heal();
   stage.start(b, blankDisk());
   stage.elect(c);
   stage.run(50);
@@ -62,11 +62,11 @@ export function replacedBootPromises(set: SetStage): void {
   const { bootKey } = rejoined.boot;
   stage.until("B2 is normal", () => rejoined.replica().status === "normal");
   stage.until("C holds its rejoin", () => stage.process(c).replica().membership.named.has(bootKey));
-  const mend = stage.part([c], [a, b]);
+  const heal = stage.part([c], [a, b]);
   assert.equal(stage.increment(a, 5), 5);
   const disk = stage.crash(b);
   stage.part([a], [b, c]);
-  mend();
+  heal();
   older.resume();
   stage.elect(c);
   stage.run(50);

@@ -49,10 +49,10 @@ function coldStartOfFormerBoots(set: SetStage, isHeard: boolean): void {
   const pairs = cloneBoth(stage);
 
   wake(stage, pairs, "former");
-  const mendB = stage.part([b], [a, c, d, e]);
+  const healB = stage.part([b], [a, c, d, e]);
   stage.start(a, stage.crash(a));
   stage.elect(c);
-  mendB();
+  healB();
   const leader = stage.process(c);
   stage.until("a cold start", () => chain.head().coldMandate > 0);
   const named = [stage.process(a), stage.process(b), ...pairs.map(({ former }) => former)];
@@ -106,7 +106,7 @@ export function removalsTakenBack(set: SetStage): void {
   const pairs = cloneBoth(stage);
   const takeBack = () => chain.reorganise(64, 1);
   for (const site of [d, e]) network.cut(a, site);
-  let mend = [b, c].map((site) => network.cut(a, site));
+  let heal = [b, c].map((site) => network.cut(a, site));
   const changes = [
     () => removeAtOnce(stage, d),
     () => {
@@ -120,11 +120,11 @@ export function removalsTakenBack(set: SetStage): void {
     const { hash } = chain.head().roster;
     const leading = () => stage.process(a).replica().leadership;
     stage.until("A asks for promises", () => leading()?.roster.hash === hash);
-    for (const one of mend) one();
+    for (const one of heal) one();
     const isBound = (site: number) =>
       stage.process(site).replica().promised?.term === leading()?.term;
     stage.until("B and C promise", () => isBound(b) && isBound(c));
-    mend = [b, c].map((site) => network.cut(a, site));
+    heal = [b, c].map((site) => network.cut(a, site));
     stage.until("A has their promises", () => leading()?.stage === "starting");
   }
 

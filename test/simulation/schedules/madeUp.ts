@@ -1,9 +1,9 @@
 /** A node whose host shows it a made-up cluster, among members that know the real one. */
 import assert from "node:assert/strict";
 import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
-import { countsAsWell } from "../faults/lies.ts";
-import { makeUp } from "../faults/madeUp.ts";
-import type { Tale } from "../faults/plan.ts";
+import { withOwnBeginning } from "../faults/lies.ts";
+import { injectMadeUpCluster } from "../faults/madeUp.ts";
+import type { FakeViewKind } from "../faults/plan.ts";
 import type { SetStage, Stage } from "../stage.ts";
 import { removeAtOnce } from "./members.ts";
 
@@ -13,23 +13,28 @@ const [a, b, c, d] = [0, 1, 2, 3];
  * Cuts the site off, and starts its node on an empty disk with a lying endpoint. The returned function reconnects the
  * site.
  */
-function tell(stage: Stage, site: number, tales: readonly Tale[], heartbeats: number): () => void {
+function isolateAndMislead(
+  stage: Stage,
+  site: number,
+  tales: readonly FakeViewKind[],
+  heartbeats: number,
+): () => void {
   const { world, heartbeatMs } = stage;
   const others = world.hosts.map((each) => each.site).filter((other) => other !== site);
-  const mend = stage.part([site], others);
+  const heal = stage.part([site], others);
   const host = world.hosts[site] ?? assert.fail(`there is no site ${site}`);
   const lie = { disk: "lost", tales, names: "its own", ending: "nothing" } as const;
   const when = { atMs: 0, target: site, forMs: heartbeats * heartbeatMs };
-  makeUp(world, host, { kind: "made-up", ...when, ...lie }, () => undefined);
-  return mend;
+  injectMadeUpCluster(world, host, { kind: "made-up", ...when, ...lie }, () => undefined);
+  return heal;
 }
 
 /** The site's node commits many entries, alone. */
-function believeToBeAlone(stage: Stage, site: number): () => void {
-  const mend = tell(stage, site, ["cold start"], 40);
+function commitAlone(stage: Stage, site: number): () => void {
+  const heal = isolateAndMislead(stage, site, ["cold start"], 40);
   stage.run(41);
   assert.ok(stage.process(site).replica().commitIndex > 20);
-  return mend;
+  return heal;
 }
 
 /**
@@ -39,7 +44,7 @@ function believeToBeAlone(stage: Stage, site: number): () => void {
 export function twoMadeUpContracts(set: SetStage): void {
   const stage = set(3, { checkpointEvery: 2, checkpointMs: 200 });
   assert.equal(stage.increment(a, 1), 1);
-  const mend = tell(stage, c, ["genesis", "true beginnings"], 40);
+  const heal = isolateAndMislead(stage, c, ["genesis", "true beginnings"], 40);
   const node = stage.process(c);
   stage.until("C leads its second mandate", () => node.replica().leadership?.mandate === 2);
   const payload = encodeIncrement(1, null);
@@ -49,7 +54,7 @@ export function twoMadeUpContracts(set: SetStage): void {
     stage.run(3);
   }
   assert.ok(node.replica().commitIndex > 10);
-  mend();
+  heal();
   stage.untilWell();
   stage.expectValue(1, [a, b, c]);
 }
@@ -61,19 +66,19 @@ export function twoMadeUpContracts(set: SetStage): void {
 export function commitIndexOfItsOwn(set: SetStage): void {
   const stage = set(4);
   assert.equal(stage.increment(a, 1), 1);
-  const mendC = believeToBeAlone(stage, c);
+  const healC = commitAlone(stage, c);
   removeAtOnce(stage, d);
   const host = stage.world.hosts[d] ?? assert.fail("there is no site of D");
   host.purpose = "leaving";
   const starting = () => stage.process(a).replica().leadership?.stage === "starting";
   stage.until("A has the promises for it", starting);
-  const mendA = stage.part([a], [b, d]);
+  const healA = stage.part([a], [b, d]);
   stage.run(5);
   stage.part([d], [a, b, c]);
   stage.part([a], [c]);
   stage.elect(b);
-  mendA();
-  mendC();
+  healA();
+  healC();
   stage.part([d], [a, b, c]);
   stage.part([a], [c]);
   stage.run(50);
@@ -91,14 +96,14 @@ export function coldStartBehindAnother(set: SetStage): void {
   const stage = set(4, { coldStart: "majority" });
   const { chain } = stage.world;
   assert.equal(stage.increment(a, 1), 1);
-  const mend = believeToBeAlone(stage, c);
+  const heal = commitAlone(stage, c);
   const disks = [a, b, c, d].map((site) => stage.crash(site));
-  mend();
+  heal();
   stage.elect(c);
   disks.forEach((disk, site) => void stage.start(site, disk));
   stage.until("a cold start", () => chain.head().coldMandate > 0);
   const endpoint = chain.endpoints[c] ?? assert.fail("there is no site of C");
-  endpoint.lie = countsAsWell;
+  endpoint.lie = withOwnBeginning;
   stage.run(50);
   endpoint.lie = null;
   stage.untilWell();
@@ -109,11 +114,11 @@ export function coldStartBehindAnother(set: SetStage): void {
 export function madeUpLogLeads(set: SetStage): void {
   const stage = set(3);
   assert.equal(stage.increment(a, 1), 1);
-  const mend = believeToBeAlone(stage, c);
+  const heal = commitAlone(stage, c);
   const endpoint = stage.world.chain.endpoints[c] ?? assert.fail("there is no site of C");
-  endpoint.lie = countsAsWell;
+  endpoint.lie = withOwnBeginning;
   stage.elect(c);
-  mend();
+  heal();
   stage.run(50);
   endpoint.lie = null;
   stage.untilWell();

@@ -10,7 +10,7 @@ import type { SetStage, Stage } from "../stage.ts";
 import { blankDisk } from "../world/disk.ts";
 import { endAll, endProcess } from "../world/machines.ts";
 import { depart, join } from "../world/operators.ts";
-import { rejoinsOf } from "./stale.ts";
+import { countRejoins } from "./stale.ts";
 
 const [a, b, c, d, e] = [0, 1, 2, 3, 4];
 
@@ -21,20 +21,20 @@ const [a, b, c, d, e] = [0, 1, 2, 3, 4];
 export function shrinkingUnderClone(set: SetStage): void {
   const stage = set(5);
   assert.equal(stage.increment(a, 1), 1);
-  const mend = stage.part([c], [a, b, d, e]);
+  const heal = stage.part([c], [a, b, d, e]);
   const older = stage.process(b);
   older.pause();
   const rejoined = stage.clone(b);
   stage.until("B2 is normal", () => rejoined.replica().status === "normal");
-  letGo(stage, e);
+  removeMember(stage, e);
   stage.elect(b);
   stage.untilActive(rejoined);
-  letGo(stage, d);
+  removeMember(stage, d);
   assert.equal(stage.increment(a, 10), 11);
 
   stage.part([a], [b, c]);
   const disk = stage.crash(b);
-  mend();
+  heal();
   older.resume();
   stage.elect(c);
   stage.run(50);
@@ -48,7 +48,7 @@ export function shrinkingUnderClone(set: SetStage): void {
 }
 
 /** The member asks to leave, the leader removes it, and its machine ends once nothing depends on it. */
-export function letGo(stage: Stage, site: number): void {
+export function removeMember(stage: Stage, site: number): void {
   const { world } = stage;
   const host = world.hosts[site] ?? assert.fail(`there is no site ${site}`);
   depart(world, host, { staysUp: false, by: "operator" });
@@ -72,7 +72,7 @@ export function reorganisedRemoval(set: SetStage): void {
   const stage = set(4, { blockMs: 500 });
   const { chain, hosts, oracle } = stage.world;
   assert.equal(stage.increment(a, 1), 1);
-  const mend = stage.part([a, c], [b, d]);
+  const heal = stage.part([a, c], [b, d]);
   const { mandate } = chain.head();
   removeAtOnce(stage, b);
   const isPromised = () => {
@@ -96,7 +96,7 @@ export function reorganisedRemoval(set: SetStage): void {
   const host = hosts[c] ?? assert.fail("there is no site of C");
   host.purpose = "leaving";
   for (const endpoint of endpoints) endpoint.away = false;
-  mend();
+  heal();
   stage.untilWell();
   // Unanswered calls to A and D may have taken effect, or not.
   const value = stage.read(a) ?? assert.fail("A does not answer");
@@ -155,7 +155,7 @@ export function pendingNodeRestarts(set: SetStage): void {
   const stage = set(3, { siteCount: 4 });
   const { world } = stage;
   assert.equal(stage.increment(a, 1), 1);
-  const mend = stage.part([d], [a, b, c]);
+  const heal = stage.part([d], [a, b, c]);
   join(world, world.hosts[d] ?? assert.fail("there is no site of D"), "kept");
   stage.until("D waits", () => world.chain.head().pending.length === 1);
   stage.crash(d);
@@ -164,11 +164,11 @@ export function pendingNodeRestarts(set: SetStage): void {
     "its new boot is registered",
     () => world.chain.head().pending[0]?.bootKey === restarted.boot.bootKey,
   );
-  mend();
+  heal();
   stage.untilWell();
   const listed = findMember(world.chain.head().roster, memberAt(d));
   assert.equal(listed?.bootKey, restarted.boot.bootKey);
-  assert.equal(rejoinsOf(stage.process(a), restarted), 0);
+  assert.equal(countRejoins(stage.process(a), restarted), 0);
   stage.expectValue(1, [d]);
 }
 
@@ -183,7 +183,7 @@ export function admittedBootIsDead(set: SetStage): void {
   stage.crash(d);
   const restarted = stage.start(d, blankDisk());
   stage.untilWell();
-  assert.equal(rejoinsOf(stage.process(a), restarted), 1);
+  assert.equal(countRejoins(stage.process(a), restarted), 1);
   stage.expectValue(1, [a, d]);
 }
 

@@ -14,25 +14,25 @@ export function snapshotBeforeSuffix(set: SetStage): void {
   const stage = set(3, { snapshotEvery: 6, retainedEntries: 3 });
   const { network } = stage.world;
   const written = writeUntilSnapshotsDiffer(stage);
-  const mendC = stage.part([c], [a, b]);
+  const healC = stage.part([c], [a, b]);
   assert.equal(stage.increment(a, 100), written + 100);
   const committed = stage.process(a).replica().log.last;
 
   // B leads briefly, and its term-start reaches nobody.
   stage.elect(b);
   stage.until("A promises B", () => hasPromised(stage, a, b));
-  const mendB = network.cut(b, a);
+  const healB = network.cut(b, a);
   stage.until("B holds an entry more", () => stage.process(b).disk.entries.at(-1)?.term === 2);
   const disk = stage.crash(b);
 
   // A leads again. C promises, and gets no entry.
   stage.elect(a);
-  mendC();
+  healC();
   stage.until("C promises A", () => hasPromised(stage, c, a));
   network.cut(a, c);
   const isStarting = () => stage.process(a).replica().leadership?.stage === "starting";
   stage.until("A has its promise", isStarting);
-  mendB();
+  healB();
   const restarted = stage.start(b, disk);
   const sent = stage.process(a).replica().snapshot?.at.index ?? 0;
   assert.ok(sent < committed.index);
@@ -56,9 +56,9 @@ function writeUntilSnapshotsDiffer(stage: Stage): number {
     }
   };
   writeTo(3);
-  const mend = stage.part([b], [a, c]);
+  const heal = stage.part([b], [a, c]);
   writeTo(7);
-  mend();
+  heal();
   stage.until("B catches up", () => stage.process(b).replica().commitIndex > value);
   writeTo(11);
   assert.ok(

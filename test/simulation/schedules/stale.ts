@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { entryAt } from "../../../node/src/consensus/state/log.ts";
 import type { Process } from "../process/process.ts";
 import type { SetStage } from "../stage.ts";
-import { copyOf } from "../world/disk.ts";
+import { copyDisk } from "../world/disk.ts";
 import { endProcess } from "../world/machines.ts";
 
 const [a, b, c] = [0, 1, 2];
@@ -15,7 +15,7 @@ const [a, b, c] = [0, 1, 2];
 export function staleLeader(set: SetStage): void {
   const stage = set(3);
   assert.equal(stage.increment(a, 1), 1);
-  const mend = stage.part([a], [b, c]);
+  const heal = stage.part([a], [b, c]);
   const endpoint = stage.world.chain.endpoints[a];
   if (endpoint) endpoint.away = true;
   assert.equal(stage.increment(a, 1_000), undefined);
@@ -24,7 +24,7 @@ export function staleLeader(set: SetStage): void {
   assert.equal(stage.increment(b, 10), 11);
 
   const disks = [b, c].map((site) => [site, stage.crash(site)] as const);
-  mend();
+  heal();
   for (const [site, disk] of disks) stage.start(site, disk);
   stage.run(50);
   assert.equal(stage.process(a).replica().leadership?.term, 1);
@@ -48,8 +48,8 @@ export function replacedBootAsksAgain(set: SetStage): void {
   leader.input({ kind: "received", from: second.boot, message: again });
   leader.input({ kind: "received", from: first.boot, message: again });
   stage.run(20);
-  assert.equal(rejoinsOf(leader, second), 1);
-  assert.equal(rejoinsOf(leader, first), 0);
+  assert.equal(countRejoins(leader, second), 1);
+  assert.equal(countRejoins(leader, first), 0);
   assert.equal(leader.replica().membership.valid.get(third.boot.member), third.boot.bootKey);
   for (const stale of [first, second]) endProcess(stage.world, stale);
   stage.untilWell();
@@ -57,7 +57,7 @@ export function replacedBootAsksAgain(set: SetStage): void {
 }
 
 /** How often the log of one process has a rejoin of another's boot. */
-export function rejoinsOf(process: Process, { boot }: Process): number {
+export function countRejoins(process: Process, { boot }: Process): number {
   const { log } = process.replica();
   let count = 0;
   for (let index = log.before.index + 1; index <= log.last.index; index += 1) {
@@ -116,18 +116,18 @@ export function coldStartOnQuorum(set: SetStage): void {
 export function unnamedBootsInColdStart(set: SetStage): void {
   const stage = set(3);
   const { chain } = stage.world;
-  const old = [a, b].map((site) => copyOf(stage.process(site).disk));
-  const mend = stage.part([c], [a, b]);
+  const old = [a, b].map((site) => copyDisk(stage.process(site).disk));
+  const heal = stage.part([c], [a, b]);
   assert.equal(stage.increment(a, 5), 5);
   const disks = [a, b, c].map((site) => stage.crash(site));
-  mend();
+  heal();
   stage.elect(c);
   const restarted = disks.map((disk, site) => stage.start(site, disk));
   stage.until("a cold start", () => chain.head().coldMandate > 0);
   for (const one of restarted.slice(0, 2)) one.pause();
 
   const offer = (site: number) => {
-    const stray = stage.start(site, copyOf(old[site] ?? assert.fail("there is no old copy")));
+    const stray = stage.start(site, copyDisk(old[site] ?? assert.fail("there is no old copy")));
     stage.run(40);
     endProcess(stage.world, stray);
   };

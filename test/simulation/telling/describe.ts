@@ -111,8 +111,8 @@ function isRoutine(message: Message): boolean {
 /** Describes an ack that differs from `known`, this boot's last one. Acks of heartbeats say nothing new. */
 export function describeAck(effect: Effect, known: string, nameOf: NameOf): string | null {
   if (effect.kind !== "send" || effect.message.kind !== "ack") return null;
-  const said = `-> ${nameOf(effect.to.bootKey)}: ${describeMessage(effect.message, nameOf)}`;
-  return said === known ? null : said;
+  const line = `-> ${nameOf(effect.to.bootKey)}: ${describeMessage(effect.message, nameOf)}`;
+  return line === known ? null : line;
 }
 
 export function describeMessage(message: Message, nameOf: NameOf): string {
@@ -191,7 +191,7 @@ function describeBody(body: Body, nameOf: NameOf): string {
     case "rejoin":
       return `rejoin of ${nameOf(body.bootKey)}`;
     case "term-start":
-      return `${body.cold ? "cold " : ""}term-start of ${lettersOf(body.roster.members)}`;
+      return `${body.cold ? "cold " : ""}term-start of ${formatMembers(body.roster.members)}`;
     case "checkpoint":
       return `checkpoint of ${body.checkpoint.index}`;
     default:
@@ -209,11 +209,11 @@ function describeView({
 }: ContractView): string {
   const leaving = [...departing, ...revoked].map(letterOf).join("");
   return (
-    `mandate ${mandate} under ${letterOf(leader)}, members ${lettersOf(roster.members)}` +
-    (pending.length > 0 ? `, pending ${lettersOf(pending)}` : "") +
+    `mandate ${mandate} under ${letterOf(leader)}, members ${formatMembers(roster.members)}` +
+    (pending.length > 0 ? `, pending ${formatMembers(pending)}` : "") +
     (leaving === "" ? "" : `, leaving ${leaving}`)
   );
 }
 
-const lettersOf = (members: readonly Member[]): string =>
+const formatMembers = (members: readonly Member[]): string =>
   members.map(({ id }) => letterOf(id)).join("");

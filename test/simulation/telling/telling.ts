@@ -1,20 +1,21 @@
 /** Reports the inputs and effects of processes to the trace and the oracle. */
 import type { Input } from "../../../node/src/consensus/input.ts";
 import type { Replica, Step } from "../../../node/src/consensus/state/replica.ts";
-import type { Process, Watch } from "../process/process.ts";
-import { type Host, isAstray, noteColdStart } from "../world/host.ts";
+import type { Process, ProcessObserver } from "../process/process.ts";
+import { type Host, hasMadeUpLog, noteColdStart } from "../world/host.ts";
 import type { World } from "../world/world.ts";
 import { describeAck, describeEffect, describeInput } from "./describe.ts";
 
 /** Creates the observer of one process. From a made-up cluster, the oracle learns only the entries. */
-export function telling(world: World, host: Host): Watch {
+export function createObserver(world: World, host: Host): ProcessObserver {
   const { oracle, trace } = world;
   const lastAck = { said: "" };
-  const isReal = ({ disk, replica }: Process, after = replica()) => !isAstray(host, disk, after);
+  const isReal = ({ disk, replica }: Process, after = replica()) =>
+    !hasMadeUpLog(host, disk, after);
   return {
     ...oracle,
     stepped(process, before, input, taken) {
-      if (trace.recording) tell(world, lastAck, { process, before, input, taken });
+      if (trace.recording) traceStep(world, lastAck, { process, before, input, taken });
       if (!isReal(process, taken.replica)) return oracle.learned(taken);
       const committedTo = oracle.committedTo();
       oracle.stepped(process, before, input, taken);
@@ -26,7 +27,7 @@ export function telling(world: World, host: Host): Watch {
   };
 }
 
-/** Tells the hosts of the cold starts that this step is the first to commit. */
+/** Notifies the hosts of the cold starts that this step is the first to commit. */
 function noteColdStarts({ hosts, processOf }: World, { effects }: Step, afterIndex: number): void {
   const entries = effects.flatMap((effect) => (effect.kind === "commit" ? effect.entries : []));
   for (const entry of entries) {
@@ -40,23 +41,23 @@ function noteColdStarts({ hosts, processOf }: World, { effects }: Step, afterInd
   }
 }
 
-function tell(
+function traceStep(
   { trace, nameOf }: World,
   lastAck: { said: string },
-  told: {
+  stepInfo: {
     readonly process: Process;
     readonly before: Replica;
     readonly input: Input;
     readonly taken: Step;
   },
 ): void {
-  const { process, before, input, taken } = told;
-  const isOldNews = input.kind === "view" && input.view === before.view;
-  const said = isOldNews ? null : describeInput(input, nameOf);
-  if (said !== null) trace.note(() => `${process.name} <- ${said()}`);
+  const { process, before, input, taken } = stepInfo;
+  const isUnchanged = input.kind === "view" && input.view === before.view;
+  const inputLine = isUnchanged ? null : describeInput(input, nameOf);
+  if (inputLine !== null) trace.note(() => `${process.name} <- ${inputLine()}`);
   for (const effect of taken.effects) {
-    const asked = describeEffect(effect, nameOf);
-    if (asked !== null) trace.note(() => `${process.name}      ${asked()}`);
+    const effectLine = describeEffect(effect, nameOf);
+    if (effectLine !== null) trace.note(() => `${process.name}      ${effectLine()}`);
     const ack = describeAck(effect, lastAck.said, nameOf);
     if (ack === null) continue;
     lastAck.said = ack;

@@ -20,9 +20,9 @@ export const searchFlags = [
  *
  * @throws Error with the process's output if it fails
  */
-export type RunApart<Result> = (argument: string) => Promise<Result>;
+export type RunInProcess<Result> = (argument: string) => Promise<Result>;
 
-export function createRunApart<Result>(script: URL): RunApart<Result> {
+export function createProcessRunner<Result>(script: URL): RunInProcess<Result> {
   const waiting: (() => void)[] = [];
   let free = processCount;
   return async (argument) => {

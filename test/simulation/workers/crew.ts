@@ -3,8 +3,8 @@ import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
 import { searchFlags } from "./apart.ts";
-import type { Errand, Run } from "./errand.ts";
-import { type Totals, totalsOf } from "./totals.ts";
+import type { Run, SeedRange } from "./errand.ts";
+import { sumRuns, type Totals } from "./totals.ts";
 
 /**
  * Runs each seed from `first` on once, with as many workers as there are processors.
@@ -26,27 +26,27 @@ export async function runSeeds(
       enough ||= !onRun(run);
       return enough;
     };
-    return send({ from: first + nth, every: workerCount, to: last }, isEnough);
+    return runWorker({ from: first + nth, every: workerCount, to: last }, isEnough);
   });
   await Promise.all(ends);
-  return totalsOf(runs, (performance.now() - startedMs) / 1_000);
+  return sumRuns(runs, (performance.now() - startedMs) / 1_000);
 }
 
-function send(errand: Errand, isEnough: (run: Run) => boolean): Promise<void> {
-  const worker = fork(new URL("./worker.ts", import.meta.url), [JSON.stringify(errand)], {
+function runWorker(range: SeedRange, isEnough: (run: Run) => boolean): Promise<void> {
+  const worker = fork(new URL("./worker.ts", import.meta.url), [JSON.stringify(range)], {
     execArgv: searchFlags,
     env: { ...process.env, ...compileCacheEnvironment },
   });
-  let dismissed = false;
+  let isStopped = false;
   worker.on("message", (run: Run) => {
-    if (dismissed || !isEnough(run)) return;
-    dismissed = true;
+    if (isStopped || !isEnough(run)) return;
+    isStopped = true;
     worker.kill();
   });
   return new Promise((resolve, reject) => {
     worker.on("error", reject);
     worker.on("exit", (code, signal) => {
-      if (code === 0 || dismissed) resolve();
+      if (code === 0 || isStopped) resolve();
       else reject(new Error(`a worker ended with ${code ?? signal}`));
     });
   });

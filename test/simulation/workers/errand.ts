@@ -2,7 +2,7 @@
 import { drawScenario } from "../scenario.ts";
 import { type Outcome, simulate } from "../simulate.ts";
 
-export type Errand = {
+export type SeedRange = {
   readonly from: number;
   /** The step between this worker's seeds. Other workers take those between. */
   readonly every: number;
@@ -12,7 +12,7 @@ export type Errand = {
 
 export type Run = { readonly seed: number } & Omit<Outcome, "trace">;
 
-export function* runErrand({ from, every, to }: Errand): Generator<Run> {
+export function* runSeedRange({ from, every, to }: SeedRange): Generator<Run> {
   for (let seed = from; to === null || seed <= to; seed += every) {
     const { trace: _, ...outcome } = simulate(drawScenario(seed));
     yield { seed, ...outcome };

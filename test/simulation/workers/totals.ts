@@ -13,7 +13,7 @@ export type Totals = Tally & {
 
 const msPerHour = 3_600_000;
 
-export function totalsOf(runs: readonly Run[], seconds: number): Totals {
+export function sumRuns(runs: readonly Run[], seconds: number): Totals {
   const sum = (of: (run: Run) => number) => runs.reduce((total, run) => total + of(run), 0);
   const failed = runs.filter(({ violation }) => violation !== null).map(({ seed }) => seed);
   return {

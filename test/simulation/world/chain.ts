@@ -9,7 +9,7 @@ import type { ContractView } from "../../../node/src/consensus/state/contractVie
 import type { Boot, Hash } from "../../../node/src/consensus/state/ids.ts";
 import type { Roster } from "../../../node/src/consensus/state/roster.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
-import { type Call, type Ledger, viewOf } from "../contract/ledger.ts";
+import { type Call, type Ledger, toContractView } from "../contract/ledger.ts";
 
 export type Transaction = {
   readonly name: string;
@@ -23,7 +23,7 @@ export type Transaction = {
 
 /** The behaviour of one member's endpoint. */
 export type Endpoint = {
-  /** It does not answer. */
+  /** It does not respond. */
   away: boolean;
   /** How many blocks it is behind the head. */
   lagBlocks: number;
@@ -32,13 +32,13 @@ export type Endpoint = {
   makesUp: boolean;
 };
 
-export type Asker = {
+export type Caller = {
   readonly boot: Boot;
   /** The beginning of its log. */
   readonly beginning: Hash;
 };
 /** Returns what the endpoint shows instead of the truth. */
-export type Lie = (truth: ContractView, asker: Asker) => ContractView;
+export type Lie = (truth: ContractView, caller: Caller) => ContractView;
 
 export type Chain = {
   /** One per site. */
@@ -46,12 +46,11 @@ export type Chain = {
   /** While halted, nothing is mined. */
   halt(halted: boolean): void;
   /**
-   * Sends through the endpoint at `site`, or directly if that is null. The transaction is lost if the endpoint is
-   * away.
+   * Sends through the endpoint at `site`, or directly if that is null. The transaction is lost if the endpoint is unreachable.
    */
   send(site: number | null, transaction: Transaction): void;
-  /** Returns what the endpoint at `site` shows; null if it is away. */
-  read(site: number, asker: Asker): ContractView | null;
+  /** Returns what the endpoint at `site` shows; null if it is unreachable. */
+  read(site: number, caller: Caller): ContractView | null;
   mine(): void;
   /**
    * Drops up to `depth` blocks, but never the genesis or the last confirmed cold start. Each of their transactions is
@@ -91,7 +90,7 @@ export function createChain(options: {
     return { away: false, lagBlocks: 0, lie: null, makesUp: false };
   });
   const first = { number: 0, termSince: 0, ledger: genesis, transactions: [] };
-  let blocks: Block[] = [{ ...first, view: viewOf(genesis, confirmations === 1) }];
+  let blocks: Block[] = [{ ...first, view: toContractView(genesis, confirmations === 1) }];
   let waiting: Transaction[] = [];
   let halted = false;
   /** Reorganisations do not drop the block with this number: see `firmAfter`. */
@@ -148,22 +147,22 @@ export function createChain(options: {
       if (site !== null && endpoints[site]?.away) return;
       waiting.push(transaction);
     },
-    read: (site, asker) => shownBy(endpoints[site], blocks, asker),
+    read: (site, caller) => readThroughEndpoint(endpoints[site], blocks, caller),
     mine,
     reorganise,
     head,
   };
 }
 
-function shownBy(
+function readThroughEndpoint(
   endpoint: Endpoint | undefined,
   blocks: readonly Block[],
-  asker: Asker,
+  caller: Caller,
 ): ContractView | null {
   if (endpoint === undefined || endpoint.away) return null;
   const at = Math.max(blocks.length - 1 - endpoint.lagBlocks, 0);
   const { view } = blocks[at] as Block;
-  return endpoint.lie === null ? view : endpoint.lie(view, asker);
+  return endpoint.lie === null ? view : endpoint.lie(view, caller);
 }
 
 /** Number of the block with the genesis, or with the last cold start that replicas may have acted on. */
@@ -185,6 +184,6 @@ function blockAfter(
   const termSince = ledger.mandate === before.ledger.mandate ? before.termSince : number;
   const confirmed = number - termSince >= confirmations - 1;
   const isSame = ledger === before.ledger && confirmed === before.view.confirmed;
-  const view = isSame ? before.view : viewOf(ledger, confirmed);
+  const view = isSame ? before.view : toContractView(ledger, confirmed);
   return { number, termSince, ledger, view, transactions };
 }

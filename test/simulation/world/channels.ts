@@ -1,5 +1,5 @@
 /**
- * The peer channels of one process, as its transport keeps them: one to the boot that answers at each known site.
+ * The peer channels of one process, as its transport keeps them: one to the boot that responds at each known site.
  * They are checked at intervals, so they open and close late, like real ones.
  */
 import type { Boot, MemberId } from "../../../node/src/consensus/state/ids.ts";
@@ -15,7 +15,7 @@ export type Channels = {
 };
 
 export type ChannelsOptions = {
-  /** The boot that answers at a site; null if this process reaches none. */
+  /** The boot that responds at a site; null if this process reaches none. */
   readonly answering: (site: number) => Boot | null;
   /** False while messages from this site get lost. */
   readonly isHeard: (site: number) => boolean;
@@ -27,7 +27,7 @@ export function createChannels(process: Process, options: ChannelsOptions): Chan
   const unheard = new Set<number>();
 
   /** Real channels detect this by their pings. */
-  function tellWhetherItAnswers(site: number, boot: Boot): void {
+  function reportResponsiveness(site: number, boot: Boot): void {
     const answers = isHeard(site);
     if (answers !== unheard.has(site)) return;
     if (answers) unheard.delete(site);
@@ -39,7 +39,7 @@ export function createChannels(process: Process, options: ChannelsOptions): Chan
     const known = sitesKnownTo(process.replica());
     for (const [site, present] of open) {
       if (known.has(site) && answering(site)?.bootKey === present.bootKey) {
-        tellWhetherItAnswers(site, present);
+        reportResponsiveness(site, present);
         continue;
       }
       open.delete(site);

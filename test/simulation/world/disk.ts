@@ -28,7 +28,7 @@ export function blankDisk(): Disk {
   return { ...empty, entries: [], madeUp: false };
 }
 
-export function copyOf(disk: Disk): Disk {
+export function copyDisk(disk: Disk): Disk {
   return { ...disk, entries: [...disk.entries] };
 }
 
@@ -64,7 +64,7 @@ function applyEntries(disk: Disk, after: number, entries: readonly Entry[]): voi
   if (kept < 0 || kept > disk.entries.length) {
     throw new Violation(
       "the log has no holes",
-      `entries after ${after} were written to a log of ${lastIndexOf(disk)}`,
+      `entries after ${after} were written to a log of ${getLastIndex(disk)}`,
     );
   }
   disk.entries.length = kept;
@@ -95,7 +95,7 @@ export function tear(disk: Disk, writes: readonly Write[], random: Random): void
   if (part.length > 0) applyWrite(disk, { ...torn, entries: part });
 }
 
-export function lastIndexOf({ beforeIndex, entries }: Disk): number {
+export function getLastIndex({ beforeIndex, entries }: Disk): number {
   return beforeIndex + entries.length;
 }
 
@@ -106,7 +106,7 @@ export function hashAt({ beforeIndex, entries, snapshot }: Disk, index: number):
 }
 
 /** Reads the disk like the journal after a restart. */
-export function remember(disk: Disk, digest: Digest): PersistedState {
+export function readDisk(disk: Disk, digest: Digest): PersistedState {
   const { promised, snapshot, beforeIndex, damage } = disk;
   let { hash } = snapshot?.at ?? origin;
   const entries: Entry[] = [];

@@ -12,7 +12,7 @@ import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 import { memberAt } from "../names.ts";
 import type { Process } from "../process/process.ts";
-import { blankDisk, copyOf, type Disk, hashAt } from "./disk.ts";
+import { blankDisk, copyDisk, type Disk, hashAt } from "./disk.ts";
 
 export type Host = {
   readonly site: number;
@@ -67,7 +67,7 @@ export function createHost(site: number, writeMs: number, begun: ReadonlySet<Has
 }
 
 /** True while a process holds the log of a made-up cluster that its host showed it. */
-export function isAstray({ begun }: Host, disk: Disk, { membership }: Replica): boolean {
+export function hasMadeUpLog({ begun }: Host, disk: Disk, { membership }: Replica): boolean {
   return disk.madeUp && membership.beginning !== noHash && !begun.has(membership.beginning);
 }
 
@@ -87,7 +87,7 @@ export function isTainted(host: Host): boolean {
 export function reviewRightDisk(host: Host): void {
   for (const { replica, disk } of host.processes) {
     const { status, membership, setup } = replica();
-    if (isAstray(host, disk, replica())) continue;
+    if (hasMadeUpLog(host, disk, replica())) continue;
     const { member, bootKey } = setup.self;
     const namedAt = membership.namedAt.get(member);
     if (status !== "normal" || namedAt === undefined || namedAt <= host.rightSinceIndex) continue;
@@ -127,7 +127,7 @@ export function diskAfter(
   const allowed = options.mayTaint || isTainted(host);
   if (!allowed || (wanted === "kept" && ended === host.rightDisk)) return rightDiskFree(host);
   const old = host.copies.length > 0 ? random.pick(host.copies) : null;
-  const disk = wanted === "kept" ? ended : wanted === "old" && old ? copyOf(old) : blankDisk();
+  const disk = wanted === "kept" ? ended : wanted === "old" && old ? copyDisk(old) : blankDisk();
   if (ended === host.rightDisk && wanted !== "kept") host.rightDisk = null;
   return disk;
 }
@@ -141,5 +141,5 @@ function rightDiskFree({ rightDisk, processes, awaited }: Host): Disk | null {
 export function clonedDisk(host: Host, old: boolean, random: Random): Disk {
   const earlier = old && host.copies.length > 0 ? random.pick(host.copies) : null;
   const present = random.pick(host.processes).disk;
-  return copyOf(earlier ?? present);
+  return copyDisk(earlier ?? present);
 }

@@ -22,7 +22,7 @@ export type Path = { readonly from: number; readonly to: number; readonly key: s
 export type Network = {
   /** Calls `deliver` once, twice or never. */
   carry(path: Path, deliver: () => void): void;
-  /** Calls `deliver` once or never: for requests and answers, whose channel detects duplicates. */
+  /** Calls `deliver` once or never: for requests and responses, whose channel detects duplicates. */
   carryOnce(path: Path, deliver: () => void): void;
   isCut(from: number, to: number): boolean;
   /** Cuts one direction; the returned function undoes this. A link with several cuts works once all are undone. */

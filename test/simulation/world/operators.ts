@@ -9,7 +9,7 @@ import { isInPlay, rostersInPlay, taintedTooMany } from "../faults/taint.ts";
 import { letterAt, siteOf } from "../names.ts";
 import { isRefused } from "../process/attestation.ts";
 import { blankDisk } from "./disk.ts";
-import { type Host, isAstray } from "./host.ts";
+import { type Host, hasMadeUpLog } from "./host.ts";
 import { endAll, endProcess, forgetFormerDisks, startProcess } from "./machines.ts";
 import type { World } from "./world.ts";
 
@@ -71,7 +71,7 @@ export function reviewHosts(world: World): void {
  */
 function emptyDisks(world: World, host: Host): void {
   for (const process of [...host.processes]) {
-    if (!isAstray(host, process.disk, process.replica())) continue;
+    if (!hasMadeUpLog(host, process.disk, process.replica())) continue;
     endProcess(world, process);
     startProcess(world, host, blankDisk());
   }

@@ -34,7 +34,7 @@ export type World = {
   readonly misled: Set<BootKey>;
   /** Boots that attestation refuses, with the present number of reasons. */
   readonly refused: Map<BootKey, number>;
-  /** Which process answers each sender at a site, if it is not the newest. */
+  /** Which process responds to each sender at a site, if it is not the newest. */
   readonly routes: Map<string, Process>;
   readonly random: Random;
   readonly nameOf: (key: BootKey) => string;

@@ -6,23 +6,25 @@ import { describe, expect, test } from "vitest";
 import { encodeByteArrays } from "../../../simulator/src/certificate/extensions.ts";
 import { replayRegister, runtimeEvent } from "../../../simulator/src/measurement/register.ts";
 import { listenLocally } from "../../support/servers.ts";
-import { attested, statusOf } from "../pccs/support.ts";
+import { fetchQuoteStatus, startWithPccs } from "../pccs/support.ts";
 import { decodeAttestation } from "../quote/scale.ts";
-import { appId, call, type Running, running } from "../support.ts";
+import { appId, call, type RunningSimulator, startTestSimulator } from "../support.ts";
 
 type TlsKey = {
   readonly key: string;
   readonly certificate_chain: readonly [string, string, string];
 };
 
-async function tlsKey(simulator: Running, request: object): Promise<TlsKey> {
+async function tlsKey(simulator: RunningSimulator, request: object): Promise<TlsKey> {
   const { status, text, body } = await call(simulator.socket, "/GetTlsKey", request);
   if (status !== 200) throw new Error(text);
   return body as TlsKey;
 }
 
 async function leafFor(request: object): Promise<X509Certificate> {
-  return new X509Certificate((await tlsKey(await running(), request)).certificate_chain[0]);
+  return new X509Certificate(
+    (await tlsKey(await startTestSimulator(), request)).certificate_chain[0],
+  );
 }
 
 /** The content of dstack's extension `number`: the OCTET STRING inside the extension's own. */
@@ -76,7 +78,7 @@ describe("a leaf certificate", () => {
   });
 
   test("lists host names and addresses separately, and has the requested purposes", async () => {
-    const { certificate_chain } = await tlsKey(await running(), {
+    const { certificate_chain } = await tlsKey(await startTestSimulator(), {
       alt_names: ["a.example", "10.0.0.1", "::1"],
       usage_server_auth: true,
       usage_client_auth: true,
@@ -111,25 +113,27 @@ describe("a dstack leaf certificate", () => {
   });
 
   test("has a valid quote and an event log that replays to register 3 if it is attested", async () => {
-    const simulator = await attested();
+    const simulator = await startWithPccs();
     const { certificate_chain } = await tlsKey(simulator, { usage_ra_tls: true });
     const leaf = new X509Certificate(certificate_chain[0]);
     const { quote, events } = decodeAttestation(extension(leaf, 8) ?? new Uint8Array());
     const measured = events.map(({ name, payload }) => runtimeEvent(name, payload));
 
-    expect(await statusOf(simulator, Buffer.from(quote))).toBe("UpToDate");
+    expect(await fetchQuoteStatus(simulator, Buffer.from(quote))).toBe("UpToDate");
     expect(Buffer.from(replayRegister(measured, 3))).toEqual(Buffer.from(quote.subarray(520, 568)));
   });
 
   test("lists the fields of Info and the system's measurement if app info is requested", async () => {
-    const simulator = await running();
+    const simulator = await startTestSimulator();
     const { certificate_chain } = await tlsKey(simulator, { with_app_info: true });
     const info = new Map(Object.entries((await call(simulator.socket, "/Info")).body as object));
     const content = extension(new X509Certificate(certificate_chain[0]), 9) ?? Buffer.alloc(0);
     const fields = byteStrings(content);
-    const told = ["app_id", "compose_hash", "instance_id", "device_id"].map((n) => info.get(n));
+    const infoFields = ["app_id", "compose_hash", "instance_id", "device_id"].map((n) =>
+      info.get(n),
+    );
 
-    expect(fields.slice(0, 4).map((field) => field.toString("hex"))).toEqual(told);
+    expect(fields.slice(0, 4).map((field) => field.toString("hex"))).toEqual(infoFields);
     expect(fields[4]).toHaveLength(32);
     expect(fields[5]?.toString("hex")).toBe(info.get("mr_aggregated"));
     expect(fields[6]?.toString("hex")).toBe(info.get("os_image_hash"));
@@ -138,12 +142,12 @@ describe("a dstack leaf certificate", () => {
   });
 
   test("has a new key each time", async () => {
-    const simulator = await running();
+    const simulator = await startTestSimulator();
     expect((await tlsKey(simulator, {})).key).not.toBe((await tlsKey(simulator, {})).key);
   });
 
   test("is accepted by TLS with only the root trusted", async () => {
-    const { key, certificate_chain } = await tlsKey(await running(), {
+    const { key, certificate_chain } = await tlsKey(await startTestSimulator(), {
       alt_names: ["localhost"],
       usage_server_auth: true,
     });
@@ -160,12 +164,12 @@ describe("a dstack leaf certificate", () => {
 });
 
 test("both authorities keep their keys from one start to the next", async () => {
-  const keysOf = async (): Promise<string[]> => {
-    const { certificate_chain } = await tlsKey(await running(), {});
+  const fetchAuthorityKeys = async (): Promise<string[]> => {
+    const { certificate_chain } = await tlsKey(await startTestSimulator(), {});
     const [, ...authorities] = certificate_chain.map((pem) => new X509Certificate(pem));
     return authorities.map(({ publicKey }) => publicKey.toString("hex"));
   };
-  expect(await keysOf()).toEqual(await keysOf());
+  expect(await fetchAuthorityKeys()).toEqual(await fetchAuthorityKeys());
 });
 
 test("an array of byte strings is written as MessagePack", () => {

@@ -10,13 +10,13 @@ import { encodeAttestation } from "../../../simulator/src/quote/attestation.ts";
 import { encodeSignedRegion } from "../../../simulator/src/quote/layout.ts";
 import { decodeAttestation } from "../quote/scale.ts";
 import { agentVersion, settings } from "../support.ts";
-import { fields, golden, instanceWith, reportOf, vectors } from "./vectors.ts";
+import { fields, golden, instanceWith, toTdReport, vectors } from "./vectors.ts";
 
 describe("documents recorded elsewhere", () => {
   golden("real quotes are written again from their fields", () => {
     for (const { quote, expected } of vectors().tdx_quote_parse) {
       const enclaveId = hexToBytes(expected.header_user_data.slice(0, 32));
-      const region = encodeSignedRegion(reportOf(expected), enclaveId);
+      const region = encodeSignedRegion(toTdReport(expected), enclaveId);
       expect(bytesToHex(region)).toBe(quote.slice(0, 1264));
     }
   });
@@ -43,8 +43,8 @@ describe("documents recorded elsewhere", () => {
     const instance = await instanceWith(null);
     const tdxQuote = tappdMethod("TdxQuote", agentVersion("0.5.8"));
     for (const { request, expected_report_data } of vectors().report_data.tdx_quote_hash) {
-      const answer = await tdxQuote(instance, fields(request));
-      const quote = String(Reflect.get(Object(answer), "quote"));
+      const response = await tdxQuote(instance, fields(request));
+      const quote = String(Reflect.get(Object(response), "quote"));
       expect(quote.slice(1136, 1264)).toBe(expected_report_data);
     }
   });

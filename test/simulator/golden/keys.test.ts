@@ -135,8 +135,8 @@ describe("encodings recorded elsewhere", () => {
 
     const instance = await instanceWith(get_key[0]?.app_keys ?? null);
     const deriveTlsKey = tappdMethod("DeriveKey", agentVersion("0.5.8"));
-    const answer = await deriveTlsKey(instance, fields(tappd_derive_key.request));
-    const pem = String(Reflect.get(Object(answer), "key"));
+    const response = await deriveTlsKey(instance, fields(tappd_derive_key.request));
+    const pem = String(Reflect.get(Object(response), "key"));
     const der = Buffer.from(pem.replace(/-----.*-----|\s/g, ""), "base64");
     expect(der.toString("hex")).toBe(tappd_derive_key.pkcs8_der);
     expect(der.toString("hex", 36, 68)).toBe(tappd_derive_key.p256_private_scalar);

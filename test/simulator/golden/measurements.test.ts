@@ -15,7 +15,7 @@ import {
 import { unverifiedDeviceId } from "../../../simulator/src/methods/information.ts";
 import type { TdReport } from "../../../simulator/src/quote/layout.ts";
 import { settings } from "../support.ts";
-import { golden, type LogEntry, type ParsedQuote, reportOf, vectors } from "./vectors.ts";
+import { golden, type LogEntry, type ParsedQuote, toTdReport, vectors } from "./vectors.ts";
 
 describe("logs of real machines", () => {
   golden("replay to the registers that were quoted", () => {
@@ -30,8 +30,8 @@ describe("logs of real machines", () => {
 
   golden("can be booted from: an instance then has those registers", () => {
     for (const { event_log, expected_from_quote } of vectors().rtmr_replay) {
-      const ofImage = event_log.filter(({ imr }) => imr !== 3);
-      const events = parseBootLog(JSON.stringify(ofImage));
+      const imageEvents = event_log.filter(({ imr }) => imr !== 3);
+      const events = parseBootLog(JSON.stringify(imageEvents));
       for (const imr of [0, 1, 2] as const) {
         const register = bytesToHex(replayRegister(events, imr));
         expect(register).toBe(expected_from_quote[`rtmr${imr}`]);
@@ -68,7 +68,7 @@ describe("measurements recorded elsewhere", () => {
 
   golden("of a real machine are aggregated alike", () => {
     const { measurements } = vectors();
-    const report = reportOf({ ...blankReport, ...measurements });
+    const report = toTdReport({ ...blankReport, ...measurements });
     const keyProvider = hexToBytes(measurements.key_provider_info);
     expect(bytesToHex(aggregatedMeasurement(report))).toBe(measurements.expected_mr_aggregated);
     expect(bytesToHex(systemMeasurement(report, keyProvider))).toBe(
@@ -104,7 +104,7 @@ function measuredEvent(entry: LogEntry): MeasuredEvent {
 function quotedReport(name: string): TdReport {
   const found = vectors().tdx_quote_parse.find((quote) => quote.name === name);
   if (found === undefined) throw new Error(`expected a quote named ${name}`);
-  return reportOf(found.expected);
+  return toTdReport(found.expected);
 }
 
 const blankReport: ParsedQuote = {

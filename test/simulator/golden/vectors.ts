@@ -30,10 +30,13 @@ export function fields(request: object): ReturnType<typeof jsonFields> {
 /** An instance of an app with recorded keys; `null` for its own keys. */
 export async function instanceWith(recorded: AppKeys | null): Promise<Instance> {
   const app = await createApp(settings());
-  return createInstance(recorded === null ? app : { ...app, keys: keysOf(app, recorded) }, "node1");
+  return createInstance(
+    recorded === null ? app : { ...app, keys: toAppKeys(app, recorded) },
+    "node1",
+  );
 }
 
-function keysOf(app: App, recorded: AppKeys): App["keys"] {
+function toAppKeys(app: App, recorded: AppKeys): App["keys"] {
   return {
     ...app.keys,
     appKey: hexToBytes(recorded.k256_key),
@@ -41,7 +44,7 @@ function keysOf(app: App, recorded: AppKeys): App["keys"] {
   };
 }
 
-export function reportOf(quoted: ParsedQuote): TdReport {
+export function toTdReport(quoted: ParsedQuote): TdReport {
   const bytes = (name: keyof ParsedQuote): Uint8Array => hexToBytes(quoted[name]);
   return {
     teeTcbSvn: bytes("tee_tcb_svn"),

@@ -3,7 +3,7 @@
 import { QuoteVerifier } from "@phala/dcap-qvl";
 import { describe, expect } from "vitest";
 import { enclaveIdentity, tcbInfo, validityAt } from "../../../simulator/src/pccs/documents.ts";
-import { attested, quoteOf } from "../pccs/support.ts";
+import { fetchQuote, startWithPccs } from "../pccs/support.ts";
 import { golden, vectors } from "./vectors.ts";
 
 const daySeconds = 24 * 60 * 60;
@@ -59,7 +59,7 @@ describe("beside documents of Intel", () => {
 
   golden("a quote of the simulator has its parts at the same places", async () => {
     const real = Buffer.from(vectors().tdx_quote_verify_intel.quote, "hex");
-    const own = await quoteOf(await attested());
+    const own = await fetchQuote(await startWithPccs());
     for (const [offset, length] of fixedParts) {
       const part = own.subarray(offset, offset + length).toString("hex");
       expect(part, `at ${offset}`).toBe(real.subarray(offset, offset + length).toString("hex"));

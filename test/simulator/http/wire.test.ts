@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { call, exchange, running, send } from "../support.ts";
+import { call, exchange, send, startTestSimulator } from "../support.ts";
 
 function post(path: string, body: string, length = Buffer.byteLength(body)): string {
   return [
@@ -19,7 +19,7 @@ function split(message: string): { head: string; body: string } {
 
 describe("a response", () => {
   test("has a Content-Length, is not chunked, and closes the connection", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const { head, body } = split(await exchange(socket, post("/Version", "{}")));
 
     expect(head).toMatch(/^HTTP\/1\.1 200 OK\r\n/);
@@ -30,7 +30,7 @@ describe("a response", () => {
   });
 
   test("is compact JSON", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     expect((await call(socket, "/Version")).text).toMatch(
       /^\{"version":"0\.5\.8","rev":"git:0+"\}$/,
     );
@@ -38,7 +38,9 @@ describe("a response", () => {
 
   test("is ASCII, whatever the compose file contains", async () => {
     const name = "Grüße 🚀 \u007f";
-    const { socket } = await running({ appCompose: Buffer.from(JSON.stringify({ name })) });
+    const { socket } = await startTestSimulator({
+      appCompose: Buffer.from(JSON.stringify({ name })),
+    });
     const { text, body } = await call(socket, "/Info");
 
     expect(text).toMatch(/^[\x20-\x7e]+$/);
@@ -47,14 +49,14 @@ describe("a response", () => {
   });
 
   test("to an event is the text null", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     expect((await call(socket, "/EmitEvent", { event: "e", payload: "" })).text).toBe("null");
   });
 });
 
 describe("an error response", () => {
   test("has status 400 and a pretty-printed error", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const { status, text } = await call(socket, "/GetKey", { algorithm: "rsa" });
     expect(status).toBe(400);
     expect(text).toBe('{\n  "error": "Unsupported algorithm"\n}');
@@ -67,7 +69,7 @@ describe("an error response", () => {
     ["/constructor", "constructor"],
     ["/get%4Bey", "getKey"],
   ])("for %s names the unknown method", async (path, name) => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const { status, body } = await call(socket, path);
     expect({ status, body }).toEqual({
       status: 400,
@@ -76,14 +78,14 @@ describe("an error response", () => {
   });
 
   test("for a body over 10 MiB is sent after the body was read", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const reply = await send(socket, "POST", "/GetKey", Buffer.alloc(10 * 1024 * 1024 + 1, 32));
     expect(reply.status).toBe(400);
     expect(reply.body).toEqual({ error: "payload too large" });
   });
 
   test("is sent for bytes that are not HTTP, and the next client is served", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const { head, body } = split(await exchange(socket, "\x16\x03\x01 nonsense\r\n\r\n"));
 
     expect(head).toMatch(/^HTTP\/1\.1 400 Bad Request/);
@@ -95,27 +97,27 @@ describe("an error response", () => {
 
 describe("a path without a service", () => {
   test.each(["/", "/a/b", "/prpc/Info", "/GetKey/", "/%zz"])("%s is not found", async (path) => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     expect((await call(socket, path)).status).toBe(404);
   });
 
   test.each(["/Info", "/prpc/Info/", "/prpc"])(
     "%s is not found on the legacy socket",
     async (path) => {
-      const { tappdSocket } = await running();
+      const { tappdSocket } = await startTestSimulator();
       expect((await call(tappdSocket, path)).status).toBe(404);
     },
   );
 
   test("is assumed for every method other than GET and POST", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     expect((await send(socket, "PUT", "/Version")).status).toBe(404);
   });
 });
 
 describe("a request", () => {
   test("without a body uses all defaults", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const empty = await send(socket, "POST", "/GetKey");
     const spelled = await call(socket, "/GetKey", { path: "", purpose: "", algorithm: "" });
     expect(empty.status).toBe(200);
@@ -123,7 +125,7 @@ describe("a request", () => {
   });
 
   test("by GET takes its arguments from the query", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const got = await send(socket, "GET", "/GetKey?path=a%2Fb+c&purpose=p&algorithm=ed25519");
     const posted = await call(socket, "/GetKey", {
       path: "a/b c",
@@ -135,7 +137,7 @@ describe("a request", () => {
   });
 
   test("whose length counts characters instead of bytes is truncated and rejected", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const body = JSON.stringify({ path: "ü" });
     const message = split(await exchange(socket, post("/GetKey", body, body.length)));
 
@@ -144,7 +146,7 @@ describe("a request", () => {
   });
 
   test("followed by surplus bytes gets its response", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const { head, body } = split(await exchange(socket, `${post("/Version", "{}")}"}surplus\r\n`));
     expect(head).toMatch(/^HTTP\/1\.1 200/);
     expect(JSON.parse(body)).toMatchObject({ version: "0.5.8" });
@@ -154,7 +156,7 @@ describe("a request", () => {
     ["in its head", "POST /GetKey HTTP/1.1\r\nHost"],
     ["in its body", post("/GetKey", '{"path"', 100)],
   ])("that breaks off %s is refused, and the next client is served", async (_, bytes) => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     expect(await exchange(socket, bytes, true)).toMatch(/^HTTP\/1\.1 400/);
     expect((await call(socket, "/Version")).status).toBe(200);
   });

@@ -7,7 +7,7 @@ import { describe, expect, test, vi } from "vitest";
 import { parseCommandLine } from "../../../simulator/src/cli.ts";
 import { createFakeImage, parseBootLog } from "../../../simulator/src/measurement/osImage.ts";
 import { temporaryFolder } from "../../support/folders.ts";
-import { running } from "../support.ts";
+import { startTestSimulator } from "../support.ts";
 
 const digest = createHash("sha384").update("a kernel").digest("hex");
 const entry = { imr: 1, event_type: 2147483651, digest, event: "", event_payload: "00ff" };
@@ -61,13 +61,13 @@ describe("an image", () => {
     await writeFile(bootLog, JSON.stringify([entry, { ...entry, imr: 0 }]));
     const args = ["--boot-log", bootLog, "--mrtd", mrtd, "--os-image-hash", hash];
     const { image } = parseCommandLine([...args, "--os-image", "own"]);
-    const simulator = await running({ image, eventLog: "full" });
+    const simulator = await startTestSimulator({ image, eventLog: "full" });
     const client = new DstackClient(simulator.socket);
-    const [info, answer] = [await client.info(), await client.getQuote("hello")];
-    const quoted = [184, 376, 424, 472, 520].map((at) => answer.quote.slice(2 * at, 2 * at + 96));
+    const [info, response] = [await client.info(), await client.getQuote("hello")];
+    const quoted = [184, 376, 424, 472, 520].map((at) => response.quote.slice(2 * at, 2 * at + 96));
     const { tcb_info } = info;
 
-    expect(quoted).toEqual([mrtd, ...answer.replayRtmrs()]);
+    expect(quoted).toEqual([mrtd, ...response.replayRtmrs()]);
     const { rtmr0, rtmr1, rtmr2, rtmr3 } = tcb_info;
     expect(quoted).toEqual([tcb_info.mrtd, rtmr0, rtmr1, rtmr2, rtmr3]);
     expect(simulator.identity.measurements).toEqual({
@@ -81,7 +81,7 @@ describe("an image", () => {
     expect([info.os_image_hash, tcb_info.os_image_hash]).toEqual([hash, hash]);
     const configuration = { os_image_hash: hash, image: "dstack-cluster-own" };
     expect(JSON.parse(info.vm_config ?? "")).toMatchObject(configuration);
-    expect(answer.vm_config).toBe(info.vm_config);
+    expect(response.vm_config).toBe(info.vm_config);
     const measured = tcb_info.event_log.find(({ event }) => event === "os-image-hash");
     expect(measured?.event_payload).toBe(hash);
   });

@@ -1,6 +1,6 @@
 import { secp256k1 } from "@noble/curves/secp256k1";
 import { describe, expect, test } from "vitest";
-import { agentVersion, call, field, running } from "../support.ts";
+import { agentVersion, call, field, startTestSimulator } from "../support.ts";
 
 const hex = (bytes: number): string => "11".repeat(bytes);
 
@@ -27,7 +27,7 @@ describe("the guest agent refuses", () => {
     ["/GetTlsKey", { alt_names: ["a b"] }, "invalid value for alt_names"],
     ["/EmitEvent", { event: "e", payload: "zz" }, "invalid value for payload"],
   ])("%s of %j", async (path, request, message) => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const reply = await call(socket, path, request);
     expect(reply.status).toBe(400);
     expect(field(reply, "error")).toContain(message);
@@ -47,7 +47,7 @@ describe("the legacy agent refuses", () => {
     ["/prpc/Tappd.Sign", {}, "Service not found: Sign"],
     ["/prpc/Tappd.constructor", {}, "Service not found: constructor"],
   ])("%s of %j", async (path, request, message) => {
-    const { tappdSocket } = await running();
+    const { tappdSocket } = await startTestSimulator();
     const reply = await call(tappdSocket, path, request);
     expect({ status: reply.status, error: field(reply, "error") }).toEqual({
       status: 400,
@@ -60,7 +60,7 @@ describe("verification", () => {
   const data = "00ff";
 
   test("accepts both forms of a public key, and rejects a signature with high s", async () => {
-    const { socket } = await running();
+    const { socket } = await startTestSimulator();
     const signed = await call(socket, "/Sign", { algorithm: "secp256k1", data });
     const signature = secp256k1.Signature.fromCompact(field(signed, "signature"));
     const high = new secp256k1.Signature(signature.r, secp256k1.CURVE.n - signature.s);
@@ -78,7 +78,7 @@ describe("verification", () => {
   test.each(["ed25519", "secp256k1"])(
     "of %s refuses a signature of another size",
     async (algorithm) => {
-      const { socket } = await running();
+      const { socket } = await startTestSimulator();
       const signed = await call(socket, "/Sign", { algorithm, data });
       const request = {
         algorithm,
@@ -95,7 +95,7 @@ describe("verification", () => {
 
 describe("an agent of version", () => {
   test("0.5.5 has no Version, Sign, Verify, Attest or ed25519, and gives full logs", async () => {
-    const { socket } = await running({ agentVersion: agentVersion("0.5.5") });
+    const { socket } = await startTestSimulator({ agentVersion: agentVersion("0.5.5") });
     for (const name of ["Version", "Sign", "Verify", "Attest"]) {
       expect(field(await call(socket, `/${name}`), "error")).toBe(`Service not found: ${name}`);
     }
@@ -106,7 +106,7 @@ describe("an agent of version", () => {
   });
 
   test("0.5.6 signs, but does not report its version", async () => {
-    const { socket } = await running({ agentVersion: agentVersion("0.5.6") });
+    const { socket } = await startTestSimulator({ agentVersion: agentVersion("0.5.6") });
     expect((await call(socket, "/Sign", { algorithm: "k256" })).status).toBe(200);
     expect((await call(socket, "/Version")).status).toBe(400);
     expect((await call(socket, "/Info")).body).not.toHaveProperty("cloud_vendor");
@@ -114,7 +114,7 @@ describe("an agent of version", () => {
 
   test("0.5.8 omits the run-time digests from a quote's log by default", async () => {
     const lastDigest = async (eventLog: "real" | "full"): Promise<string> => {
-      const { socket } = await running({ eventLog });
+      const { socket } = await startTestSimulator({ eventLog });
       return JSON.parse(field(await call(socket, "/GetQuote"), "event_log")).at(-1).digest;
     };
     expect(await lastDigest("real")).toBe("");

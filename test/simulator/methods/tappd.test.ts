@@ -1,6 +1,6 @@
 import { createHash, createPrivateKey } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { call, field, running } from "../support.ts";
+import { call, field, startTestSimulator } from "../support.ts";
 
 const quotedData = (quote: string): string => quote.slice(1136, 1264);
 
@@ -8,7 +8,7 @@ describe("TdxQuote", () => {
   test.each(["sha256", "sha384", "sha512", "sha3-256", "sha3-384", "sha3-512"])(
     "hashes prefix and data with %s",
     async (algorithm) => {
-      const { tappdSocket } = await running();
+      const { tappdSocket } = await startTestSimulator();
       const request = { report_data: "abcd", hash_algorithm: algorithm, prefix: "own" };
       const reply = await call(tappdSocket, "/prpc/Tappd.TdxQuote", request);
       const digest = createHash(algorithm).update("own:").update(Buffer.from("abcd", "hex"));
@@ -20,7 +20,7 @@ describe("TdxQuote", () => {
 
   // The digest of only the prefix, computed with cast.
   test("hashes with keccak256", async () => {
-    const { tappdSocket } = await running();
+    const { tappdSocket } = await startTestSimulator();
     const request = { hash_algorithm: "keccak256" };
     const reply = await call(tappdSocket, "/prpc/TdxQuote", request);
     expect(quotedData(field(reply, "quote"))).toBe(
@@ -29,7 +29,7 @@ describe("TdxQuote", () => {
   });
 
   test("defaults to sha512, and accepts data of any length", async () => {
-    const { tappdSocket } = await running();
+    const { tappdSocket } = await startTestSimulator();
     const data = Buffer.alloc(1000, 1);
     const request = { report_data: data.toString("hex") };
     const reply = await call(tappdSocket, "/prpc/Tappd.TdxQuote", request);
@@ -40,7 +40,7 @@ describe("TdxQuote", () => {
 });
 
 test("a raw quote covers 64 bytes unchanged", async () => {
-  const { tappdSocket } = await running();
+  const { tappdSocket } = await startTestSimulator();
   const request = { report_data: "ab".repeat(64) };
   for (const [path, extra] of [
     ["/prpc/Tappd.RawQuote", {}],
@@ -53,14 +53,14 @@ test("a raw quote covers 64 bytes unchanged", async () => {
 });
 
 test("a service name may be repeated or left out", async () => {
-  const { tappdSocket } = await running();
+  const { tappdSocket } = await startTestSimulator();
   const names = ["Version", "Tappd.Version", "Tappd.Tappd.Version"];
   const replies = await Promise.all(names.map((name) => call(tappdSocket, `/prpc/${name}`)));
   expect(replies.map(({ status }) => status)).toEqual([200, 200, 200]);
 });
 
 test("secp256k1 and P-256 keys at one path have the same bytes as the guest agent's key", async () => {
-  const { socket, tappdSocket } = await running();
+  const { socket, tappdSocket } = await startTestSimulator();
   const request = { path: "wallet/0", purpose: "wallet" };
   const key = await call(socket, "/GetKey", request);
   const k256 = await call(tappdSocket, "/prpc/Tappd.DeriveK256Key", request);
@@ -73,7 +73,7 @@ test("secp256k1 and P-256 keys at one path have the same bytes as the guest agen
 });
 
 test("a random seed gives another key each time", async () => {
-  const { tappdSocket } = await running();
+  const { tappdSocket } = await startTestSimulator();
   const request = { path: "/", random_seed: true };
   const derive = async (): Promise<string> =>
     field(await call(tappdSocket, "/prpc/Tappd.DeriveKey", request), "key");
@@ -81,7 +81,7 @@ test("a random seed gives another key each time", async () => {
 });
 
 test("the legacy Info equals the guest agent's", async () => {
-  const { socket, tappdSocket } = await running();
+  const { socket, tappdSocket } = await startTestSimulator();
   const legacy = await call(tappdSocket, "/prpc/Tappd.Info");
   expect(legacy.body).toEqual((await call(socket, "/Info")).body);
 });

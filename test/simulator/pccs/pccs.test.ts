@@ -7,15 +7,15 @@ import type { CollateralFault } from "../../../simulator/src/faults.ts";
 import { validityAt } from "../../../simulator/src/pccs/documents.ts";
 import { isLoopback } from "../../../simulator/src/pccs/server.ts";
 import { freePort } from "../../support/processes.ts";
-import { running } from "../support.ts";
+import { startTestSimulator } from "../support.ts";
 import {
-  type Attested,
-  attested,
-  quoteOf,
-  rootOf,
+  fetchQuote,
+  fetchQuoteStatus,
+  readRootCertificate,
+  type SimulatorWithPccs,
   setFaults,
-  statusOf,
-  verdict,
+  startWithPccs,
+  verifyQuote,
 } from "./support.ts";
 
 const pckSerial = "738d5555be2f26b8299317b0c1735fb9";
@@ -23,17 +23,21 @@ const fmspc = "00DE57AC0000";
 const tcbPath = `/tdx/certification/v4/tcb?fmspc=${fmspc}`;
 const enclavePath = "/tdx/certification/v4/qe/identity?update=standard";
 
-function ask({ pccs }: Attested, path: string, init?: RequestInit): Promise<Response> {
+function fetchPccs(
+  { pccs }: SimulatorWithPccs,
+  path: string,
+  init?: RequestInit,
+): Promise<Response> {
   return fetch(`${pccs}${path}`, init);
 }
 
-async function crlOf(simulator: Attested, ca: string): Promise<X509Crl> {
+async function fetchCrl(simulator: SimulatorWithPccs, ca: string): Promise<X509Crl> {
   const path = `/sgx/certification/v4/pckcrl?ca=${ca}&encoding=der`;
-  return new X509Crl(await (await ask(simulator, path)).arrayBuffer());
+  return new X509Crl(await (await fetchPccs(simulator, path)).arrayBuffer());
 }
 
 /** The certificates in a header, issuer first. */
-function chainIn(response: Response, header: string): readonly NodeCertificate[] {
+function parseIssuerChain(response: Response, header: string): readonly NodeCertificate[] {
   const pem = decodeURIComponent(response.headers.get(header) ?? "");
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n/g) ?? [];
   expect(blocks.join("")).toBe(pem);
@@ -45,10 +49,10 @@ describe("the revocation list", () => {
     ["platform", "Simulated SGX PCK Platform CA"],
     ["processor", "Simulated SGX PCK Processor CA"],
   ])("of the %s authority is signed by it, and its chain leads to the root", async (ca, name) => {
-    const simulator = await attested();
+    const simulator = await startWithPccs();
     const path = `/sgx/certification/v4/pckcrl?ca=${ca}&encoding=der`;
-    const response = await ask(simulator, path);
-    const [authority, root] = chainIn(response, "SGX-PCK-CRL-Issuer-Chain");
+    const response = await fetchPccs(simulator, path);
+    const [authority, root] = parseIssuerChain(response, "SGX-PCK-CRL-Issuer-Chain");
     const list = new X509Crl(await response.arrayBuffer());
 
     expect(response.headers.get("content-type")).toBe("application/pkix-crl");
@@ -56,32 +60,34 @@ describe("the revocation list", () => {
     expect(authority?.subject).toContain(name);
     expect(await list.verify(new X509Certificate(authority?.raw ?? ""))).toBe(true);
     expect(authority?.verify(root?.publicKey as never)).toBe(true);
-    expect(root?.raw).toEqual(rootOf(simulator));
+    expect(root?.raw).toEqual(readRootCertificate(simulator));
     expect(list.entries).toEqual([]);
     expect(list.nextUpdate).toEqual(new Date("2049-12-31T23:59:59Z"));
   });
 
   test("of the root comes as hex, and is signed by it", async () => {
-    const simulator = await attested();
-    const text = await (await ask(simulator, "/sgx/certification/v4/rootcacrl")).text();
+    const simulator = await startWithPccs();
+    const text = await (await fetchPccs(simulator, "/sgx/certification/v4/rootcacrl")).text();
     const list = new X509Crl(Buffer.from(text, "hex"));
-    expect(await list.verify(new X509Certificate(rootOf(simulator)))).toBe(true);
+    expect(await list.verify(new X509Certificate(readRootCertificate(simulator)))).toBe(true);
     expect(list.entries).toEqual([]);
   });
 
   test("comes as PEM unless DER is asked for", async () => {
-    const simulator = await attested();
-    const pem = await (await ask(simulator, "/sgx/certification/v4/pckcrl?ca=platform")).text();
+    const simulator = await startWithPccs();
+    const pem = await (
+      await fetchPccs(simulator, "/sgx/certification/v4/pckcrl?ca=platform")
+    ).text();
     expect(pem).toMatch(/^-----BEGIN X509 CRL-----\n[\s\S]+\n-----END X509 CRL-----\n$/);
-    expect(new X509Crl(pem).rawData).toEqual((await crlOf(simulator, "platform")).rawData);
+    expect(new X509Crl(pem).rawData).toEqual((await fetchCrl(simulator, "platform")).rawData);
   });
 
   test("of the platform authority revokes the device under that fault, and the processor list stays empty", async () => {
-    const simulator = await attested({ collateralFaults: ["pck-revoked"] });
-    const [entry, ...others] = (await crlOf(simulator, "platform")).entries;
+    const simulator = await startWithPccs({ collateralFaults: ["pck-revoked"] });
+    const [entry, ...others] = (await fetchCrl(simulator, "platform")).entries;
     expect(entry?.serialNumber).toBe(pckSerial);
     expect(others).toEqual([]);
-    expect((await crlOf(simulator, "processor")).entries).toEqual([]);
+    expect((await fetchCrl(simulator, "processor")).entries).toEqual([]);
   });
 });
 
@@ -90,9 +96,9 @@ describe("a signed document", () => {
     ["tcbInfo", tcbPath, "TCB-Info-Issuer-Chain"],
     ["enclaveIdentity", enclavePath, "SGX-Enclave-Identity-Issuer-Chain"],
   ])("%s is signed as it is written, by a chain to the root", async (name, path, header) => {
-    const simulator = await attested();
-    const response = await ask(simulator, path);
-    const [signer, root] = chainIn(response, header);
+    const simulator = await startWithPccs();
+    const response = await fetchPccs(simulator, path);
+    const [signer, root] = parseIssuerChain(response, header);
     const text = await response.text();
     const { signature, [name]: document } = JSON.parse(text);
 
@@ -101,7 +107,7 @@ describe("a signed document", () => {
     const signed = Buffer.from(JSON.stringify(document));
     expect(verify("sha256", signed, key, Buffer.from(signature, "hex"))).toBe(true);
     expect(signer?.verify(root?.publicKey as never)).toBe(true);
-    expect(root?.raw).toEqual(rootOf(simulator));
+    expect(root?.raw).toEqual(readRootCertificate(simulator));
   });
 
   test("is valid for thirty days from the hour before this one", () => {
@@ -122,8 +128,8 @@ describe("a platform", () => {
     ["out-of-date", "OutOfDate"],
     ["pck-revoked", "UpToDate"],
   ] as const)("with %s collateral has the status %s", async (fault, status) => {
-    const simulator = await attested({ collateralFaults: [fault] });
-    expect(await statusOf(simulator, await quoteOf(simulator))).toBe(status);
+    const simulator = await startWithPccs({ collateralFaults: [fault] });
+    expect(await fetchQuoteStatus(simulator, await fetchQuote(simulator))).toBe(status);
   });
 
   test.each([
@@ -132,24 +138,26 @@ describe("a platform", () => {
     ["not-found", "Failed to fetch PCK CRL: 404"],
     ["unavailable", "Failed to fetch PCK CRL: 503"],
   ] as const)("with %s collateral is rejected", async (fault, reason) => {
-    const simulator = await attested({ collateralFaults: [fault] });
-    await expect(statusOf(simulator, await quoteOf(simulator))).rejects.toThrow(reason);
+    const simulator = await startWithPccs({ collateralFaults: [fault] });
+    await expect(fetchQuoteStatus(simulator, await fetchQuote(simulator))).rejects.toThrow(reason);
   });
 
   test("with a revoked certificate is rejected by a verifier that fetches the right list", async () => {
-    const simulator = await attested({ collateralFaults: ["pck-revoked"] });
-    const quote = await quoteOf(simulator);
+    const simulator = await startWithPccs({ collateralFaults: ["pck-revoked"] });
+    const quote = await fetchQuote(simulator);
     // The standard client always requests the revocation list for processors, whichever authority issued the
     // certificate.
     const collateral = await getCollateral(simulator.pccs, quote);
-    const { rawData } = await crlOf(simulator, "platform");
+    const { rawData } = await fetchCrl(simulator, "platform");
     const complete = { ...collateral, pck_crl: Buffer.from(rawData).toString("hex") };
-    expect(() => verdict(rootOf(simulator), quote, complete)).toThrow("Certificate is revoked");
+    expect(() => verifyQuote(readRootCertificate(simulator), quote, complete)).toThrow(
+      "Certificate is revoked",
+    );
   });
 
   test("that is out of date lists the advisory that it lacks", async () => {
-    const simulator = await attested({ collateralFaults: ["out-of-date"] });
-    const { tcbInfo } = JSON.parse(await (await ask(simulator, tcbPath)).text());
+    const simulator = await startWithPccs({ collateralFaults: ["out-of-date"] });
+    const { tcbInfo } = JSON.parse(await (await fetchPccs(simulator, tcbPath)).text());
     expect(tcbInfo.tcbLevels).toMatchObject([
       { tcb: { pcesvn: 14 }, tcbStatus: "UpToDate" },
       { tcb: { pcesvn: 13 }, tcbStatus: "OutOfDate", advisoryIDs: ["SIMULATED-SA-00001"] },
@@ -167,44 +175,44 @@ describe("the PCCS refuses", () => {
     ["/sgx/certification/v4/tcb?fmspc=00DE57AC0000", 404, "not found"],
     ["/", 404, "not found"],
   ])("%s", async (path, status, reason) => {
-    const response = await ask(await attested(), path);
+    const response = await fetchPccs(await startWithPccs(), path);
     expect(response.status).toBe(status);
     expect(await response.text()).toContain(reason);
   });
 
   test("requests other than GET", async () => {
-    const response = await ask(await attested(), tcbPath, { method: "POST" });
+    const response = await fetchPccs(await startWithPccs(), tcbPath, { method: "POST" });
     expect(response.status).toBe(405);
   });
 });
 
 describe("the fault control endpoint", () => {
   test("turns faults on and off while the PCCS serves", async () => {
-    const simulator = await attested();
+    const simulator = await startWithPccs();
     const statuses: number[] = [];
     for (const faults of [[], ["unavailable"], ["not-found"], []] satisfies CollateralFault[][]) {
       await setFaults(simulator, faults);
-      statuses.push((await ask(simulator, tcbPath)).status);
+      statuses.push((await fetchPccs(simulator, tcbPath)).status);
     }
     expect(statuses).toEqual([200, 503, 404, 200]);
   });
 
   test("lists the active faults, even while the PCCS is unavailable", async () => {
-    const simulator = await attested({ collateralFaults: ["unavailable"] });
-    expect(await (await ask(simulator, "/faults")).json()).toEqual(["unavailable"]);
+    const simulator = await startWithPccs({ collateralFaults: ["unavailable"] });
+    expect(await (await fetchPccs(simulator, "/faults")).json()).toEqual(["unavailable"]);
   });
 
   test.each(["{}", "", '["debug"]', "[1]"])("refuses %j, and changes nothing", async (body) => {
-    const simulator = await attested({ collateralFaults: ["out-of-date"] });
-    const response = await ask(simulator, "/faults", { method: "POST", body });
+    const simulator = await startWithPccs({ collateralFaults: ["out-of-date"] });
+    const response = await fetchPccs(simulator, "/faults", { method: "POST", body });
     expect(response.status).toBe(400);
     expect(await response.text()).toContain("expected a JSON array of out-of-date, tcb-revoked");
-    expect(await (await ask(simulator, "/faults")).json()).toEqual(["out-of-date"]);
+    expect(await (await fetchPccs(simulator, "/faults")).json()).toEqual(["out-of-date"]);
   });
 
   test("is disabled by default", async () => {
     const pccs = { host: "127.0.0.1", port: await freePort(), isControlled: false };
-    const { identity } = await running({ pccs });
+    const { identity } = await startTestSimulator({ pccs });
     expect((await fetch(`${identity.pccs}/faults`)).status).toBe(404);
     const change = { method: "POST", body: '["unavailable"]' };
     expect((await fetch(`${identity.pccs}/faults`, change)).status).toBe(405);

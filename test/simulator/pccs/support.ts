@@ -6,33 +6,45 @@ import { DstackClient } from "@phala/dstack-sdk";
 import type { CollateralFault } from "../../../simulator/src/faults.ts";
 import type { SimulatorSettings } from "../../../simulator/src/simulator.ts";
 import { freePort } from "../../support/processes.ts";
-import { type Running, running } from "../support.ts";
+import { type RunningSimulator, startTestSimulator } from "../support.ts";
 
-export type Attested = Running & { readonly pccs: string };
+export type SimulatorWithPccs = RunningSimulator & { readonly pccs: string };
 
-export async function attested(overrides: Partial<SimulatorSettings> = {}): Promise<Attested> {
+export async function startWithPccs(
+  overrides: Partial<SimulatorSettings> = {},
+): Promise<SimulatorWithPccs> {
   const port = await freePort();
   const pccs = { host: "127.0.0.1", port, isControlled: true };
-  const simulator = await running({ pccs, ...overrides });
+  const simulator = await startTestSimulator({ pccs, ...overrides });
   return { ...simulator, pccs: `http://127.0.0.1:${port}` };
 }
 
-export async function quoteOf({ socket }: Running, reportData = "hello"): Promise<Buffer> {
+export async function fetchQuote(
+  { socket }: RunningSimulator,
+  reportData = "hello",
+): Promise<Buffer> {
   return Buffer.from((await new DstackClient(socket).getQuote(reportData)).quote, "hex");
 }
 
 /** The root certificate that the simulator wrote for verifiers. */
-export function rootOf(simulator: Running): Buffer {
+export function readRootCertificate(simulator: RunningSimulator): Buffer {
   return new X509Certificate(readFileSync(simulator.identity.attestationRoot)).raw;
 }
 
 /** The status of a quote under the simulator's root, with the present collateral of its PCCS. */
-export async function statusOf(simulator: Attested, quote: Buffer): Promise<string> {
-  return verdict(rootOf(simulator), quote, await getCollateral(simulator.pccs, quote));
+export async function fetchQuoteStatus(
+  simulator: SimulatorWithPccs,
+  quote: Buffer,
+): Promise<string> {
+  return verifyQuote(
+    readRootCertificate(simulator),
+    quote,
+    await getCollateral(simulator.pccs, quote),
+  );
 }
 
 /** @throws Error with the library's message */
-export function verdict(root: Buffer, quote: Buffer, collateral: Collateral): string {
+export function verifyQuote(root: Buffer, quote: Buffer, collateral: Collateral): string {
   const verifier = QuoteVerifier.newWithRootCa(root);
   return verifier.verify(quote, collateral, nowSeconds()).status;
 }
@@ -42,7 +54,7 @@ export function nowSeconds(): number {
 }
 
 export function setFaults(
-  simulator: Attested,
+  simulator: SimulatorWithPccs,
   faults: readonly CollateralFault[],
 ): Promise<Response> {
   return fetch(`${simulator.pccs}/faults`, { method: "POST", body: JSON.stringify(faults) });

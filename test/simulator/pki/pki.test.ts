@@ -14,7 +14,7 @@ function sha256(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
 }
 
-function chainOf(pki: Pki): readonly [X509Certificate, X509Certificate, X509Certificate] {
+function parsePckChain(pki: Pki): readonly [X509Certificate, X509Certificate, X509Certificate] {
   const [pck = "", authority = "", root = ""] = pki.pckChain.split(/(?<=-----END .*-----\n)/);
   return [new X509Certificate(pck), new X509Certificate(authority), new X509Certificate(root)];
 }
@@ -46,7 +46,7 @@ describe("the root", () => {
 
 describe("the chain", () => {
   test("leads from the device through the platform authority to the root", async () => {
-    const [pck, authority, root] = chainOf(await createPki(defaultSeed, "default"));
+    const [pck, authority, root] = parsePckChain(await createPki(defaultSeed, "default"));
 
     expect(pck.checkIssued(authority) && pck.verify(authority.publicKey)).toBe(true);
     expect(authority.checkIssued(root) && authority.verify(root.publicKey)).toBe(true);
@@ -55,7 +55,7 @@ describe("the chain", () => {
   });
 
   test("has a serial number for each certificate", async () => {
-    const [pck, authority, root] = chainOf(await createPki(defaultSeed, "default"));
+    const [pck, authority, root] = parsePckChain(await createPki(defaultSeed, "default"));
     expect([pck, authority, root].map(({ serialNumber }) => serialNumber.toLowerCase())).toEqual([
       "44c056a0c081aeb47dff3277eaee5432",
       "7ba4e5fe0b8007ed3e11d2e6809bc0fd",
@@ -64,7 +64,9 @@ describe("the chain", () => {
   });
 
   test("has names that cannot be mistaken for Intel's", async () => {
-    const names = chainOf(await createPki(defaultSeed, "default")).map(({ subject }) => subject);
+    const names = parsePckChain(await createPki(defaultSeed, "default")).map(
+      ({ subject }) => subject,
+    );
     expect(names.join()).not.toMatch(/intel/i);
     for (const name of names) expect(name).toContain("(proves nothing)");
   });
@@ -81,7 +83,7 @@ describe("a device", () => {
 
   test("differs from another in key, serial number and ids, and not in model", async () => {
     const [one, two] = [await createPki(defaultSeed, "one"), await createPki(defaultSeed, "two")];
-    const [[first], [second]] = [chainOf(one), chainOf(two)];
+    const [[first], [second]] = [parsePckChain(one), parsePckChain(two)];
 
     expect(first.publicKey.equals(second.publicKey)).toBe(false);
     expect(first.serialNumber).not.toBe(second.serialNumber);
@@ -91,7 +93,7 @@ describe("a device", () => {
 
   test("is described in its certificate as real ones are", async () => {
     const pki = await createPki(defaultSeed, "default");
-    const [pck] = chainOf(pki);
+    const [pck] = parsePckChain(pki);
     // SEQUENCE { OID 1.2.840.113741.1.13.1, OCTET STRING { SEQUENCE { { OID ….1, PPID }, …
     const hex = pck.raw.toString("hex");
     const [oid, ppid, fmspc, pceSvn, platform] = [

@@ -18,7 +18,7 @@ async function instance(name = "node1"): Promise<Instance> {
   return createInstance(await createApp(settings()), name);
 }
 
-async function quoted(): Promise<Buffer> {
+async function createQuoteBytes(): Promise<Buffer> {
   return Buffer.from(createEvidence(await instance(), reportData).quote);
 }
 
@@ -36,7 +36,7 @@ function isSigned(message: Buffer, signature: Buffer, point: Buffer): boolean {
 }
 
 /** Replays the log only from its text, like a verifier. */
-function replayed(log: readonly { imr: number; digest: Uint8Array }[], imr: number): string {
+function replayLog(log: readonly { imr: number; digest: Uint8Array }[], imr: number): string {
   let register = Buffer.alloc(48);
   for (const { digest } of log.filter((entry) => entry.imr === imr)) {
     register = createHash("sha384").update(register).update(digest).digest();
@@ -46,7 +46,7 @@ function replayed(log: readonly { imr: number; digest: Uint8Array }[], imr: numb
 
 describe("a quote", () => {
   test("opens with the header of a version 4 TDX quote", async () => {
-    const bytes = await quoted();
+    const bytes = await createQuoteBytes();
     expect(bytes.readUInt16LE(0)).toBe(4);
     expect(bytes.readUInt16LE(2)).toBe(2);
     expect(bytes.readUInt32LE(4)).toBe(0x81);
@@ -55,7 +55,7 @@ describe("a quote", () => {
   });
 
   test("does not mark its trust domain as debuggable", async () => {
-    expect((await quoted()).subarray(168, 176).toString("hex")).toBe("0000001000000000");
+    expect((await createQuoteBytes()).subarray(168, 176).toString("hex")).toBe("0000001000000000");
   });
 
   test("holds the registers to which the event log replays", async () => {
@@ -63,11 +63,11 @@ describe("a quote", () => {
     node.events.push(runtimeEvent("greeting", reportData));
     const bytes = Buffer.from(createEvidence(node, reportData).quote);
     const registers = [376, 424, 472, 520].map((at) => bytes.subarray(at, at + 48).toString("hex"));
-    expect(registers).toEqual([0, 1, 2, 3].map((imr) => replayed(node.events, imr)));
+    expect(registers).toEqual([0, 1, 2, 3].map((imr) => replayLog(node.events, imr)));
   });
 
   test("holds the report data and the compose hash", async () => {
-    const bytes = await quoted();
+    const bytes = await createQuoteBytes();
     const { composeHash } = (await instance()).app;
     expect(bytes.subarray(568, 632)).toEqual(Buffer.from(reportData));
     expect(bytes.subarray(232, 280).toString("hex")).toBe(
@@ -76,7 +76,7 @@ describe("a quote", () => {
   });
 
   test("is signed over its first 632 bytes by the key it names", async () => {
-    const bytes = await quoted();
+    const bytes = await createQuoteBytes();
     const [signature, point] = [bytes.subarray(636, 700), bytes.subarray(700, 764)];
     expect(isSigned(bytes.subarray(0, 632), signature, point)).toBe(true);
 
@@ -85,7 +85,7 @@ describe("a quote", () => {
   });
 
   test("carries a quoting enclave's report that binds this key", async () => {
-    const bytes = await quoted();
+    const bytes = await createQuoteBytes();
     const [point, authData] = [bytes.subarray(700, 764), bytes.subarray(1220, 1252)];
     expect(bytes.readUInt16LE(764)).toBe(6);
     expect(bytes.readUInt16LE(1218)).toBe(32);
@@ -94,7 +94,7 @@ describe("a quote", () => {
   });
 
   test("has lengths that add up to its end", async () => {
-    const bytes = await quoted();
+    const bytes = await createQuoteBytes();
     expect(636 + bytes.readUInt32LE(632)).toBe(bytes.length);
     expect(770 + bytes.readUInt32LE(766)).toBe(bytes.length);
     expect(bytes.readUInt16LE(1252)).toBe(5);
@@ -102,7 +102,7 @@ describe("a quote", () => {
   });
 
   test("is the same for the same registers and data", async () => {
-    expect(await quoted()).toEqual(await quoted());
+    expect(await createQuoteBytes()).toEqual(await createQuoteBytes());
   });
 });
 

@@ -5,13 +5,13 @@ import { DstackClient } from "@phala/dstack-sdk";
 import { describe, expect, test } from "vitest";
 import { createPki } from "../../../simulator/src/pki/pki.ts";
 import {
-  type Attested,
-  attested,
+  fetchQuote,
+  fetchQuoteStatus,
   nowSeconds,
-  quoteOf,
-  rootOf,
-  statusOf,
-  verdict,
+  readRootCertificate,
+  type SimulatorWithPccs,
+  startWithPccs,
+  verifyQuote,
 } from "../pccs/support.ts";
 import { decodeAttestation } from "./scale.ts";
 
@@ -20,10 +20,10 @@ const hello = Buffer.from("hello".padEnd(64, "\0"));
 
 describe("a quote", () => {
   test("is accepted under the simulator's root, and holds the requested report data", async () => {
-    const simulator = await attested();
-    const quote = await quoteOf(simulator);
+    const simulator = await startWithPccs();
+    const quote = await fetchQuote(simulator);
     const collateral = await getCollateral(simulator.pccs, quote);
-    const verifier = QuoteVerifier.newWithRootCa(rootOf(simulator));
+    const verifier = QuoteVerifier.newWithRootCa(readRootCertificate(simulator));
     const { status, advisory_ids, report } = verifier.verify(quote, collateral, nowSeconds());
 
     expect({ status, advisory_ids }).toEqual({ status: "UpToDate", advisory_ids: [] });
@@ -31,14 +31,14 @@ describe("a quote", () => {
   });
 
   test("is refused under Intel's root, and under that of another seed", async () => {
-    const simulator = await attested();
-    const quote = await quoteOf(simulator);
+    const simulator = await startWithPccs();
+    const quote = await fetchQuote(simulator);
     const collateral = await getCollateral(simulator.pccs, quote);
     const other = await createPki("another seed", "default");
-    const underIntels = QuoteVerifier.newProd();
+    const intelVerifier = QuoteVerifier.newProd();
 
-    expect(() => underIntels.verify(quote, collateral, nowSeconds())).toThrow(foreignChain);
-    expect(() => verdict(Buffer.from(other.root.der), quote, collateral)).toThrow(foreignChain);
+    expect(() => intelVerifier.verify(quote, collateral, nowSeconds())).toThrow(foreignChain);
+    expect(() => verifyQuote(Buffer.from(other.root.der), quote, collateral)).toThrow(foreignChain);
     await expect(getCollateralAndVerify(quote, simulator.pccs)).rejects.toThrow(foreignChain);
   });
 
@@ -54,52 +54,52 @@ describe("a quote", () => {
     ["the signature of that report", 1154, "Signature is invalid for qe_report in quote"],
     ["the authentication data", 1220, "QE report hash mismatch"],
   ])("with a flipped bit in %s is rejected", async (_part, offset, reason) => {
-    const simulator = await attested();
-    const quote = await quoteOf(simulator);
+    const simulator = await startWithPccs();
+    const quote = await fetchQuote(simulator);
     const collateral = await getCollateral(simulator.pccs, quote);
     quote[offset] = (quote[offset] ?? 0) ^ 1;
-    expect(() => verdict(rootOf(simulator), quote, collateral)).toThrow(reason);
+    expect(() => verifyQuote(readRootCertificate(simulator), quote, collateral)).toThrow(reason);
   });
 
   test("of another device is accepted by the same collateral", async () => {
-    const simulator = await attested();
-    const elsewhere = await attested({ device: "another" });
-    const quote = await quoteOf(elsewhere);
+    const simulator = await startWithPccs();
+    const elsewhere = await startWithPccs({ device: "another" });
+    const quote = await fetchQuote(elsewhere);
 
-    expect(await statusOf(simulator, quote)).toBe("UpToDate");
-    expect(quote).not.toEqual(await quoteOf(simulator));
+    expect(await fetchQuoteStatus(simulator, quote)).toBe("UpToDate");
+    expect(quote).not.toEqual(await fetchQuote(simulator));
     expect(elsewhere.identity.deviceId).not.toBe(simulator.identity.deviceId);
   });
 
   test("inside an attestation verifies like a bare one", async () => {
-    const simulator = await attested();
+    const simulator = await startWithPccs();
     const { attestation } = await new DstackClient(simulator.socket).attest("hello");
     const { quote, reportData } = decodeAttestation(Buffer.from(attestation, "hex"));
 
-    expect(await statusOf(simulator, Buffer.from(quote))).toBe("UpToDate");
+    expect(await fetchQuoteStatus(simulator, Buffer.from(quote))).toBe("UpToDate");
     expect(Buffer.from(reportData)).toEqual(hello);
   });
 });
 
 describe("with an injected fault", () => {
   test("wrong report data is signed instead of the requested data", async () => {
-    const simulator = await attested({ faults: ["wrong-report-data"] });
-    const answer = await new DstackClient(simulator.socket).getQuote(hello);
-    const quote = Buffer.from(answer.quote, "hex");
+    const simulator = await startWithPccs({ faults: ["wrong-report-data"] });
+    const response = await new DstackClient(simulator.socket).getQuote(hello);
+    const quote = Buffer.from(response.quote, "hex");
 
-    expect(await statusOf(simulator, quote)).toBe("UpToDate");
-    expect(answer.report_data).toBe(hello.toString("hex"));
+    expect(await fetchQuoteStatus(simulator, quote)).toBe("UpToDate");
+    expect(response.report_data).toBe(hello.toString("hex"));
     expect(quote.subarray(568, 632)).toEqual(Buffer.from(hello.map((byte) => byte ^ 0xff)));
   });
 
   test("a trust domain is debuggable", async () => {
-    const simulator = await attested({ faults: ["debug"] });
-    const quote = await quoteOf(simulator);
-    await expect(statusOf(simulator, quote)).rejects.toThrow("Debug mode is enabled");
+    const simulator = await startWithPccs({ faults: ["debug"] });
+    const quote = await fetchQuote(simulator);
+    await expect(fetchQuoteStatus(simulator, quote)).rejects.toThrow("Debug mode is enabled");
   });
 
   test("each instance replays its own first quote", async () => {
-    const simulator = await attested({
+    const simulator = await startWithPccs({
       faults: ["replayed-quote"],
       instanceNames: ["node1", "node2"],
     });
@@ -107,70 +107,75 @@ describe("with an injected fault", () => {
       ...simulator,
       socket,
     }));
-    const [quote, other] = [await quoteOf(at(first), "one"), await quoteOf(at(second), "two")];
+    const [quote, other] = [
+      await fetchQuote(requireInstance(first), "one"),
+      await fetchQuote(requireInstance(second), "two"),
+    ];
 
-    expect(await quoteOf(at(first), "three")).toEqual(quote);
-    expect(await quoteOf(at(second), "three")).toEqual(other);
+    expect(await fetchQuote(requireInstance(first), "three")).toEqual(quote);
+    expect(await fetchQuote(requireInstance(second), "three")).toEqual(other);
     expect(other).not.toEqual(quote);
-    expect(await statusOf(simulator, quote)).toBe("UpToDate");
+    expect(await fetchQuoteStatus(simulator, quote)).toBe("UpToDate");
   });
 
   test("a quote is signed under an unknown root", async () => {
-    const simulator = await attested({ faults: ["foreign-root"] });
-    const quote = await quoteOf(simulator);
-    await expect(statusOf(simulator, quote)).rejects.toThrow(foreignChain);
+    const simulator = await startWithPccs({ faults: ["foreign-root"] });
+    const quote = await fetchQuote(simulator);
+    await expect(fetchQuoteStatus(simulator, quote)).rejects.toThrow(foreignChain);
   });
 
   test("one bit of the signature is wrong", async () => {
-    const simulator = await attested({ faults: ["bad-signature"] });
-    const quote = await quoteOf(simulator);
-    await expect(statusOf(simulator, quote)).rejects.toThrow("signature is invalid");
+    const simulator = await startWithPccs({ faults: ["bad-signature"] });
+    const quote = await fetchQuote(simulator);
+    await expect(fetchQuoteStatus(simulator, quote)).rejects.toThrow("signature is invalid");
   });
 
   test("several faults can be combined", async () => {
-    const simulator = await attested({ faults: ["wrong-report-data", "bad-signature"] });
-    const quote = await quoteOf(simulator);
+    const simulator = await startWithPccs({ faults: ["wrong-report-data", "bad-signature"] });
+    const quote = await fetchQuote(simulator);
     expect(quote.subarray(568, 632)).not.toEqual(hello);
-    await expect(statusOf(simulator, quote)).rejects.toThrow("signature is invalid");
+    await expect(fetchQuoteStatus(simulator, quote)).rejects.toThrow("signature is invalid");
   });
 });
 
 describe("an event log", () => {
   test("replays to register 3 of the quote, its digests computed from names and payloads", async () => {
-    const { log, quote } = await logged(await attested());
-    expect(replayed(log)).toBe(quote.subarray(520, 568).toString("hex"));
+    const { log, quote } = await fetchQuoteWithLog(await startWithPccs());
+    expect(replayLog(log)).toBe(quote.subarray(520, 568).toString("hex"));
   });
 
   test("does not replay to register 3 with the fault wrong-event-log", async () => {
-    const simulator = await attested({ faults: ["wrong-event-log"] });
-    const { log, quote } = await logged(simulator);
-    expect(await statusOf(simulator, quote)).toBe("UpToDate");
-    expect(replayed(log)).not.toBe(quote.subarray(520, 568).toString("hex"));
+    const simulator = await startWithPccs({ faults: ["wrong-event-log"] });
+    const { log, quote } = await fetchQuoteWithLog(simulator);
+    expect(await fetchQuoteStatus(simulator, quote)).toBe("UpToDate");
+    expect(replayLog(log)).not.toBe(quote.subarray(520, 568).toString("hex"));
   });
 
   test("is falsified only in its payload, so the digests of the form `full` still replay", async () => {
-    const simulator = await attested({ faults: ["wrong-event-log"], eventLog: "full" });
-    const answer = await new DstackClient(simulator.socket).getQuote("hello");
-    const quote = Buffer.from(answer.quote, "hex");
-    expect(answer.replayRtmrs()[3]).toBe(quote.subarray(520, 568).toString("hex"));
-    expect(replayed(JSON.parse(answer.event_log))).not.toBe(answer.replayRtmrs()[3]);
+    const simulator = await startWithPccs({ faults: ["wrong-event-log"], eventLog: "full" });
+    const response = await new DstackClient(simulator.socket).getQuote("hello");
+    const quote = Buffer.from(response.quote, "hex");
+    expect(response.replayRtmrs()[3]).toBe(quote.subarray(520, 568).toString("hex"));
+    expect(replayLog(JSON.parse(response.event_log))).not.toBe(response.replayRtmrs()[3]);
   });
 });
 
 type LogEntry = { readonly imr: number; readonly event: string; readonly event_payload: string };
 
-function at(simulator: Attested | undefined): Attested {
+function requireInstance(simulator: SimulatorWithPccs | undefined): SimulatorWithPccs {
   if (simulator === undefined) throw new Error("expected an instance");
   return simulator;
 }
 
-async function logged(simulator: Attested): Promise<{ log: LogEntry[]; quote: Buffer }> {
+async function fetchQuoteWithLog(
+  simulator: SimulatorWithPccs,
+): Promise<{ log: LogEntry[]; quote: Buffer }> {
   const { quote, event_log } = await new DstackClient(simulator.socket).getQuote("hello");
   return { log: JSON.parse(event_log), quote: Buffer.from(quote, "hex") };
 }
 
 /** Computes register 3 without trusting the log's digests. */
-function replayed(log: readonly LogEntry[]): string {
+function replayLog(log: readonly LogEntry[]): string {
   const sha384 = (...parts: readonly Buffer[]): Buffer =>
     createHash("sha384").update(Buffer.concat(parts)).digest();
   const type = Buffer.from("01000008", "hex");

@@ -2,14 +2,17 @@
 import { DstackClient, TappdClient } from "@phala/dstack-sdk";
 import type { SimulatorSettings } from "../../../simulator/src/simulator.ts";
 import { freePort } from "../../support/processes.ts";
-import { type Running, running } from "../support.ts";
+import { type RunningSimulator, startTestSimulator } from "../support.ts";
 
 export type Transport = "unix" | "tcp";
 export const transports: readonly Transport[] = ["unix", "tcp"];
 
-export type Reached<Client> = { readonly client: Client; readonly simulator: Running };
+export type ConnectedClient<Client> = {
+  readonly client: Client;
+  readonly simulator: RunningSimulator;
+};
 
-export async function dstackClient(transport: Transport): Promise<Reached<DstackClient>> {
+export async function dstackClient(transport: Transport): Promise<ConnectedClient<DstackClient>> {
   const { simulator, url } = await endpoints({});
   const client = new DstackClient(transport === "tcp" ? url : simulator.socket);
   return { client, simulator };
@@ -18,7 +21,7 @@ export async function dstackClient(transport: Transport): Promise<Reached<Dstack
 export async function tappdClient(
   transport: Transport,
   overrides: Partial<SimulatorSettings> = {},
-): Promise<Reached<TappdClient>> {
+): Promise<ConnectedClient<TappdClient>> {
   const { simulator, url } = await endpoints(overrides);
   const client = new TappdClient(transport === "tcp" ? url : simulator.tappdSocket);
   return { client, simulator };
@@ -26,8 +29,8 @@ export async function tappdClient(
 
 async function endpoints(
   overrides: Partial<SimulatorSettings>,
-): Promise<{ readonly simulator: Running; readonly url: string }> {
+): Promise<{ readonly simulator: RunningSimulator; readonly url: string }> {
   const port = await freePort();
-  const simulator = await running({ tcp: { host: "127.0.0.1", port }, ...overrides });
+  const simulator = await startTestSimulator({ tcp: { host: "127.0.0.1", port }, ...overrides });
   return { simulator, url: `http://127.0.0.1:${port}` };
 }

@@ -4,7 +4,7 @@ import { bytesToHex } from "@noble/hashes/utils";
 import { DstackClient, getComposeHash, TappdClient } from "@phala/dstack-sdk";
 import { concat, type Hex, keccak256, recoverAddress, recoverPublicKey, stringToBytes } from "viem";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { appId, running } from "../support.ts";
+import { appId, startTestSimulator } from "../support.ts";
 import { dstackClient, transports } from "./clients.ts";
 
 beforeEach(() => {
@@ -44,13 +44,13 @@ describe.each(transports)("the published client over %s", (transport) => {
 
   test("gets a quote over its data and a log of the firmware that replays", async () => {
     const agent = await client();
-    const answer = await agent.getQuote("hello");
+    const response = await agent.getQuote("hello");
     const info = await agent.info();
 
-    expect(answer.report_data).toBe(Buffer.from("hello").toString("hex").padEnd(128, "0"));
-    expect(answer.quote.slice(1136, 1264)).toBe(answer.report_data);
+    expect(response.report_data).toBe(Buffer.from("hello").toString("hex").padEnd(128, "0"));
+    expect(response.quote.slice(1136, 1264)).toBe(response.report_data);
     const { rtmr0, rtmr1, rtmr2 } = info.tcb_info;
-    expect(answer.replayRtmrs().slice(0, 3)).toEqual([rtmr0, rtmr1, rtmr2]);
+    expect(response.replayRtmrs().slice(0, 3)).toEqual([rtmr0, rtmr1, rtmr2]);
   });
 
   test("gets an attestation of version 0 of a trust domain", async () => {
@@ -106,7 +106,7 @@ describe.each(transports)("the published client over %s", (transport) => {
   );
 
   test("gets a TLS key with a chain of three certificates", async () => {
-    const answer = await (await client()).getTlsKey({
+    const response = await (await client()).getTlsKey({
       subject: "node",
       altNames: ["node.example", "127.0.0.1"],
       usageRaTls: true,
@@ -115,14 +115,16 @@ describe.each(transports)("the published client over %s", (transport) => {
       notAfter: 1_800_000_000,
       withAppInfo: true,
     });
-    const [leaf, authority, root] = answer.certificate_chain.map((pem) => new X509Certificate(pem));
+    const [leaf, authority, root] = response.certificate_chain.map(
+      (pem) => new X509Certificate(pem),
+    );
 
     expect(leaf?.subject).toBe("CN=node");
     expect(leaf?.checkIssued(authority as X509Certificate)).toBe(true);
     expect(authority?.checkIssued(root as X509Certificate)).toBe(true);
     expect(leaf?.validToDate.getTime()).toBe(1_800_000_000_000);
-    expect(createPublicKey(answer.key).equals(leaf?.publicKey as never)).toBe(true);
-    expect(answer.asUint8Array()).toHaveLength(138);
+    expect(createPublicKey(response.key).equals(leaf?.publicKey as never)).toBe(true);
+    expect(response.asUint8Array()).toHaveLength(138);
   });
 
   test("throws the agent's own error when a quote is rejected", async () => {
@@ -166,21 +168,21 @@ describe.each(transports)("the published client over %s", (transport) => {
   test("gets a key whose two signatures lead to the root that the simulator names", async () => {
     const { client: agent, simulator } = await dstackClient(transport);
     const { key, signature_chain } = await agent.getKey("wallet/0", "wallet");
-    const [ofApp = "0x", ofRoot = "0x"] = signature_chain.map(ethereumSignature);
+    const [appSignature = "0x", rootSignature = "0x"] = signature_chain.map(ethereumSignature);
 
     const derived = bytesToHex(secp256k1.getPublicKey(key, true));
     const statement = keccak256(stringToBytes(`wallet:${derived}`));
-    const app = (await recoverPublicKey({ hash: statement, signature: ofApp })).slice(2);
+    const app = (await recoverPublicKey({ hash: statement, signature: appSignature })).slice(2);
     const compressed = secp256k1.ProjectivePoint.fromHex(app).toRawBytes(true);
     const issued = concat([stringToBytes("dstack-kms-issued:"), appId, compressed]);
-    const root = await recoverAddress({ hash: keccak256(issued), signature: ofRoot });
+    const root = await recoverAddress({ hash: keccak256(issued), signature: rootSignature });
     expect(root).toBe(simulator.identity.kmsRoot);
   });
 });
 
 test("the clients have no methods other than those tested here", () => {
-  const methodsOf = (prototype: object): string[] => Object.getOwnPropertyNames(prototype).sort();
-  expect(methodsOf(DstackClient.prototype)).toEqual([
+  const listMethods = (prototype: object): string[] => Object.getOwnPropertyNames(prototype).sort();
+  expect(listMethods(DstackClient.prototype)).toEqual([
     "attest",
     "constructor",
     "deriveKey",
@@ -197,7 +199,7 @@ test("the clients have no methods other than those tested here", () => {
     "verify",
     "version",
   ]);
-  expect(methodsOf(TappdClient.prototype)).toEqual([
+  expect(listMethods(TappdClient.prototype)).toEqual([
     "constructor",
     "deriveKey",
     "isReachable",
@@ -206,7 +208,7 @@ test("the clients have no methods other than those tested here", () => {
 });
 
 test("the clients find the agents that the environment names", async () => {
-  const { socket, tappdSocket } = await running();
+  const { socket, tappdSocket } = await startTestSimulator();
   vi.stubEnv("DSTACK_SIMULATOR_ENDPOINT", socket);
   vi.stubEnv("TAPPD_SIMULATOR_ENDPOINT", tappdSocket);
   const reached = await Promise.all([
@@ -220,8 +222,8 @@ test("the clients find the agents that the environment names", async () => {
 test("client and agent agree on the compose hash of a file the client would write", async () => {
   const compose = { runner: "docker-compose", name: "app", manifest_version: 2 };
   const sorted = JSON.stringify({ manifest_version: 2, name: "app", runner: "docker-compose" });
-  const { socket } = await running({ appCompose: Buffer.from(sorted) });
-  const spaced = await running({ appCompose: Buffer.from(`${sorted}\n`) });
+  const { socket } = await startTestSimulator({ appCompose: Buffer.from(sorted) });
+  const spaced = await startTestSimulator({ appCompose: Buffer.from(`${sorted}\n`) });
 
   expect((await new DstackClient(socket).info()).compose_hash).toBe(getComposeHash(compose));
   const { compose_hash } = await new DstackClient(spaced.socket).info();

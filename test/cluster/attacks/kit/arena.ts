@@ -22,17 +22,17 @@ import {
 } from "../../../support/clients.ts";
 import {
   type Attacker,
-  bootWith,
   type Contract,
+  createBoot,
+  encodeHello,
   greet,
-  helloOf,
-  type Knocker,
+  type PeerConnection,
   type Prover,
 } from "./attacker.ts";
-import { chainOf } from "./contract.ts";
+import { createChainClient } from "./contract.ts";
 import { type Host, startHost } from "./host.ts";
 import { patience } from "./patience.ts";
-import { type Witness, witnessAt } from "./witness.ts";
+import { observeNode, type Witness } from "./witness.ts";
 
 type Environment = Readonly<Record<string, string>>;
 export type Row = { readonly slot: number; readonly endpoint: string; readonly bootKey: string };
@@ -52,9 +52,9 @@ export async function startArena() {
   const dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
   const peerPort = (position: number) => getNodePorts(basePort, position + 1).peer;
   const pccsUrl = `http://127.0.0.1:${getPccsPort(basePort)}`;
-  const truth = { rpcUrl: localRpcUrl(basePort), pccsUrl };
+  const upstream = { rpcUrl: localRpcUrl(basePort), pccsUrl };
   const hosts = await Promise.all(
-    positions.map((position) => startHost({ ...truth, peerPort: peerPort(position) })),
+    positions.map((position) => startHost({ ...upstream, peerPort: peerPort(position) })),
   );
   const overrides = new Map<number, Environment>();
   const commands = new Map<number, Command>();
@@ -67,7 +67,7 @@ export async function startArena() {
   };
   const options = { dataDir, nodeCount: 3, basePort, nodeEnvironment, adaptNode };
   const cluster = await startCluster({ ...options, report: (line) => reports.push(line) });
-  const views = viewsOf(cluster);
+  const views = createViews(cluster);
   return {
     ...views,
     cluster,
@@ -77,9 +77,10 @@ export async function startArena() {
     greet: (
       position: number,
       { identity, proof }: Attacker,
-      said: Partial<Contract> = {},
-    ): Knocker => greet(peerPort(position), identity, helloOf({ ...views.of, ...said }, proof)),
-    chain: chainOf(cluster.rpcUrl, cluster.deployment.contract),
+      claimed: Partial<Contract> = {},
+    ): PeerConnection =>
+      greet(peerPort(position), identity, encodeHello({ ...views.of, ...claimed }, proof)),
+    chain: createChainClient(cluster.rpcUrl, cluster.deployment.contract),
     /** The command that last started its process. */
     commandOf: (position: number): Command => commands.get(position) ?? expect.unreachable(),
     hostOf: (position: number): Host => hosts[position] ?? expect.unreachable(),
@@ -101,7 +102,7 @@ export async function startArena() {
   };
 }
 
-function viewsOf(cluster: Cluster) {
+function createViews(cluster: Cluster) {
   const node = (position: number) => cluster.nodes[position] ?? expect.unreachable();
   const url = (position: number): string => node(position).url;
   const status = (position: number) => getJson<Status>(`${url(position)}/status`);
@@ -125,7 +126,7 @@ function viewsOf(cluster: Cluster) {
       const [first = 1, second = 2] = positions.filter((position) => position !== leading);
       return [first, second];
     },
-    witness: (position: number): Promise<Witness> => witnessAt(node(position)),
+    witness: (position: number): Promise<Witness> => observeNode(node(position)),
     members: (position: number) => getJson<readonly Row[]>(`${url(position)}/members`),
     /** The counter as this member has applied it. */
     counterAt: (position: number) => getJson<Counter>(`${url(position)}/counter?consistency=local`),
@@ -134,16 +135,16 @@ function viewsOf(cluster: Cluster) {
       guestSocket(readRecord(cluster.layout.record)?.socketDir ?? "", node(position).name),
     /** A member's proof, which it shows to everyone. */
     async proofOf(position: number): Promise<BootProof> {
-      const shown = await getJson<BootProof>(`${url(position)}/attestation`);
-      const { wallet, bootKey, tlsKey, blockNumber, blockHash, quote, eventLog } = shown;
-      const { signature, keyProof } = shown;
-      const said = { bootKey, tlsKey, blockNumber, blockHash };
-      const words = { ...said, quote, eventLog, signature, keyProof };
-      return { wallet: memberId(wallet), ...words };
+      const attestation = await getJson<BootProof>(`${url(position)}/attestation`);
+      const { wallet, bootKey, tlsKey, blockNumber, blockHash, quote, eventLog } = attestation;
+      const { signature, keyProof } = attestation;
+      const claimed = { bootKey, tlsKey, blockNumber, blockHash };
+      const fields = { ...claimed, quote, eventLog, signature, keyProof };
+      return { wallet: memberId(wallet), ...fields };
     },
     /** A boot with its own key, and this enclave's proof for it. */
     bootOf: (enclave: Prover, block?: Block): Promise<Attacker> =>
-      bootWith(enclave, { of, rpcUrl, ...(block === undefined ? {} : { block }) }),
+      createBoot(enclave, { of, rpcUrl, ...(block === undefined ? {} : { block }) }),
     /** Each of the three accepts an increment, in this mandate: no leader was replaced. */
     async goesOn(mandate: number): Promise<void> {
       for (const position of positions) await increment(url(position));
@@ -151,13 +152,13 @@ function viewsOf(cluster: Cluster) {
     },
     /** After a change of leader or members, each of the three accepts an increment again. */
     async recovers(): Promise<void> {
-      const takesOne = (position: number) =>
+      const acceptsIncrement = (position: number) =>
         increment(url(position)).then(
           () => true,
           () => false,
         );
       for (const position of positions) {
-        await expect.poll(() => takesOne(position), patience).toBe(true);
+        await expect.poll(() => acceptsIncrement(position), patience).toBe(true);
       }
     },
   };

@@ -28,14 +28,14 @@ export type Prover = Pick<Enclave, "wallet" | "quote" | "keyProof">;
 
 const log = pino({ level: "silent" });
 
-export const enclaveAt = (endpoint: string): Promise<Enclave> => openEnclave({ endpoint, log });
+export const openEnclaveAt = (endpoint: string): Promise<Enclave> => openEnclave({ endpoint, log });
 
 /**
  * A boot with its own key, and this enclave's proof for it.
  *
  * @param options.block the block that it names; a recent one by default
  */
-export async function bootWith(
+export async function createBoot(
   enclave: Prover,
   options: { readonly of: Contract; readonly rpcUrl: string; readonly block?: Block },
 ): Promise<Attacker> {
@@ -46,16 +46,16 @@ export async function bootWith(
     bootKey: identity.bootKey,
     tlsKey: noTlsKey,
     cluster,
-    head: async () => block ?? (await blockAt(rpcUrl, "latest")),
-    blockAt: async (number) => block ?? (await blockAt(rpcUrl, `0x${number.toString(16)}`)),
+    head: async () => block ?? (await fetchBlock(rpcUrl, "latest")),
+    blockAt: async (number) => block ?? (await fetchBlock(rpcUrl, `0x${number.toString(16)}`)),
     log,
   });
   return { identity, proof: await prove() };
 }
 
-export async function blockAt(rpcUrl: string, tag: string): Promise<Block> {
-  type Answer = { readonly number: string; readonly hash: string; readonly timestamp: string };
-  const { number, hash, timestamp } = await rpc<Answer>(rpcUrl, "eth_getBlockByNumber", [
+export async function fetchBlock(rpcUrl: string, tag: string): Promise<Block> {
+  type RpcBlock = { readonly number: string; readonly hash: string; readonly timestamp: string };
+  const { number, hash, timestamp } = await rpc<RpcBlock>(rpcUrl, "eth_getBlockByNumber", [
     tag,
     false,
   ]);
@@ -63,12 +63,12 @@ export async function blockAt(rpcUrl: string, tag: string): Promise<Block> {
 }
 
 /** Claims to be that member, without having its key. */
-export const posingAs = (member: MemberId, enclave: Enclave): Prover => ({
+export const impersonate = (member: MemberId, enclave: Enclave): Prover => ({
   ...enclave,
   wallet: { ...enclave.wallet, address: member },
 });
 
-export type Knocker = {
+export type PeerConnection = {
   readonly socket: TLSSocket;
   readonly closed: Promise<void>;
   /** Whether the member sent anything before it closed the connection. */
@@ -82,24 +82,27 @@ export type Knocker = {
 };
 
 /** Connects. The socket is destroyed when the test ends, if not before. */
-export function knock(port: number, options: ConnectionOptions): Knocker {
+export function connectToPeer(port: number, options: ConnectionOptions): PeerConnection {
   const socket = connect({ host: "127.0.0.1", port, rejectUnauthorized: false, ...options });
   onTestFinished(() => {
     socket.destroy();
   });
-  return speakOver(socket);
+  return wrapSocket(socket);
 }
 
-/** @param onTold called with each frame received */
-export function speakOver(socket: TLSSocket, onTold: (frame: Frame) => void = () => {}): Knocker {
-  const told: (Frame | Rejection)[] = [];
+/** @param onFrame called with each frame received */
+export function wrapSocket(
+  socket: TLSSocket,
+  onFrame: (frame: Frame) => void = () => {},
+): PeerConnection {
+  const frames: (Frame | Rejection)[] = [];
   let bytes = 0;
   const { promise: closed, resolve } = Promise.withResolvers<void>();
   const { promise: answered, resolve: settle } = Promise.withResolvers<boolean>();
   const reader = createFrameReader(defaultLimits.frameBytesMax, (body) => {
     const frame = decodeFrame(body, sha256Chain);
-    told.push(frame);
-    if (frame.kind !== "rejection") onTold(frame);
+    frames.push(frame);
+    if (frame.kind !== "rejection") onFrame(frame);
     return null;
   });
   socket.on("data", (chunk: Buffer) => {
@@ -117,7 +120,7 @@ export function speakOver(socket: TLSSocket, onTold: (frame: Frame) => void = ()
     closed,
     answered,
     heard: () => bytes,
-    told: () => told,
+    told: () => frames,
     say(...words) {
       for (const word of words) socket.write("kind" in word ? encodeFrame(word) : word);
     },
@@ -125,31 +128,33 @@ export function speakOver(socket: TLSSocket, onTold: (frame: Frame) => void = ()
 }
 
 /** Connects with this key, and sends this hello. */
-export function greet(port: number, identity: BootIdentity, hello: Uint8Array): Knocker {
-  const knocker = knock(port, tlsOptions(identity));
-  knocker.socket.write(hello);
-  return knocker;
+export function greet(port: number, identity: BootIdentity, hello: Uint8Array): PeerConnection {
+  const connection = connectToPeer(port, tlsOptions(identity));
+  connection.socket.write(hello);
+  return connection;
 }
 
 /** Retries until it is answered: members learn of a new node with the next block. */
-export async function letIn(knockAgain: () => Knocker): Promise<Knocker> {
-  let knocker = knockAgain();
+export async function connectUntilAccepted(
+  reconnect: () => PeerConnection,
+): Promise<PeerConnection> {
+  let connection = reconnect();
   const isAnswered = async () => {
-    if (await knocker.answered) return true;
-    knocker = knockAgain();
+    if (await connection.answered) return true;
+    connection = reconnect();
     return false;
   };
   await expect.poll(isAnswered, patience).toBe(true);
-  return knocker;
+  return connection;
 }
 
 /** Resolves once the member closes the connection. The member must not have sent anything. */
-export async function turnedAway(knocker: Knocker): Promise<void> {
-  await knocker.closed;
-  expect(knocker.heard()).toBe(0);
+export async function expectRejected(connection: PeerConnection): Promise<void> {
+  await connection.closed;
+  expect(connection.heard()).toBe(0);
 }
 
-export const helloOf = (of: Contract, proof: BootProof): Uint8Array =>
+export const encodeHello = (of: Contract, proof: BootProof): Uint8Array =>
   encodeFrame({ kind: "hello", ...of, proof });
 
 /** An identity whose key is not Ed25519. */

@@ -22,33 +22,34 @@ const functions = {
   removeComposeHash: AbiFunction.fromAbi(membershipAbi, "removeComposeHash"),
 };
 
-export type Chain = ReturnType<typeof chainOf>;
+export type Chain = ReturnType<typeof createChainClient>;
 
-export function chainOf(rpcUrl: string, contract: string) {
+export function createChainClient(rpcUrl: string, contract: string) {
   const endpoint = createRpcEndpoint(rpcUrl, 0, patienceMs);
   const reader = membershipReader(endpoint, contract);
-  const ask = <T>(method: string, ...params: readonly unknown[]) => rpc<T>(rpcUrl, method, params);
+  const callRpc = <T>(method: string, ...params: readonly unknown[]) =>
+    rpc<T>(rpcUrl, method, params);
 
-  async function asOwner(purpose: string, data: Hex): Promise<void> {
+  async function sendAsOwner(purpose: string, data: Hex): Promise<void> {
     const outbox = await openOutbox(endpoint);
     await outbox.send(purpose, { to: contract, data });
     await outbox.settled(patienceMs);
   }
 
   return {
-    ask,
+    ask: callRpc,
     reader,
-    accounts: () => ask<readonly Hex[]>("eth_accounts"),
+    accounts: () => callRpc<readonly Hex[]>("eth_accounts"),
     /** @returns the token, which that wallet owns; it gets ether too */
     async mint(wallet: string): Promise<bigint> {
-      await ask("anvil_setBalance", wallet, "0x8ac7230489e80000");
-      await asOwner("mint", AbiFunction.encodeData(functions.mint, [wallet as Hex]));
+      await callRpc("anvil_setBalance", wallet, "0x8ac7230489e80000");
+      await sendAsOwner("mint", AbiFunction.encodeData(functions.mint, [wallet as Hex]));
       return (await reader.node(wallet)).tokenId;
     },
     allow: (hash: string) =>
-      asOwner("allow", AbiFunction.encodeData(functions.addComposeHash, [`0x${hash}`])),
+      sendAsOwner("allow", AbiFunction.encodeData(functions.addComposeHash, [`0x${hash}`])),
     disallow: (hash: string) =>
-      asOwner("disallow", AbiFunction.encodeData(functions.removeComposeHash, [`0x${hash}`])),
+      sendAsOwner("disallow", AbiFunction.encodeData(functions.removeComposeHash, [`0x${hash}`])),
     leave: (wallet: string) => send(wallet, AbiFunction.encodeData(functions.leave)),
     send,
     /** The contract's custom error, in lower case; "accepted" if there is none. */
@@ -61,19 +62,19 @@ export function chainOf(rpcUrl: string, contract: string) {
         return revertText(error.revertData ?? "0x").toLowerCase();
       }
     },
-    receipt: (hash: string) => ask<Receipt | null>("eth_getTransactionReceipt", hash),
+    receipt: (hash: string) => callRpc<Receipt | null>("eth_getTransactionReceipt", hash),
   };
 
   /** @returns the transaction's hash; it may not be mined, and may be reverted */
   async function send(from: string, data: string, gasPrice?: bigint): Promise<string> {
-    await ask("anvil_impersonateAccount", from);
+    await callRpc("anvil_impersonateAccount", from);
     const price = gasPrice === undefined ? {} : { gasPrice: `0x${gasPrice.toString(16)}` };
-    return await ask("eth_sendTransaction", { from, to: contract, data, gas, ...price });
+    return await callRpc("eth_sendTransaction", { from, to: contract, data, gas, ...price });
   }
 }
 
 /** The data that a node of that enclave sends to register. By default, nobody can reach the node. */
-export async function registrationData(
+export async function encodeRegistration(
   enclave: Enclave,
   tokenId: bigint,
   bootKey: BootKey,

@@ -19,6 +19,8 @@ export async function startFalseChain(rpcUrl: string): Promise<FalseChain> {
     url,
     stop,
     tell: (...lies) =>
-      tamper(async (call, answer) => lies.reduce((told, lie) => lie(call, told), await answer())),
+      tamper(async (call, answer) =>
+        lies.reduce((response, lie) => lie(call, response), await answer()),
+      ),
   };
 }

@@ -11,7 +11,7 @@ export type Served = {
   /** May be endless. */
   readonly body: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 };
-/** Returns the answer to serve instead of the truth. If the promise never settles, the node keeps waiting. */
+/** Returns the response to serve instead of the real one. If the promise never settles, the node keeps waiting. */
 export type Serve = (path: string, truth: () => Promise<Served>) => Promise<Served>;
 
 export type FalsePccs = {
@@ -19,31 +19,31 @@ export type FalsePccs = {
   readonly url: string;
   /** The number of requests so far. */
   asked(): number;
-  /** Changes the answers from now on; without an argument, serves the truth. */
+  /** Changes the responses from now on. Without an argument, serves the real ones. */
   serve(how?: Serve): void;
   stop(): Promise<void>;
 };
 
-const truthfully: Serve = (_, truth) => truth();
+const passThrough: Serve = (_, truth) => truth();
 
 /** @param upstream the real PCCS; it need not run yet */
 export async function startFalsePccs(upstream: string): Promise<FalsePccs> {
-  let asked = 0;
-  let serve = truthfully;
+  let requestCount = 0;
+  let serve = passThrough;
   const server = createServer(({ url = "/" }, response) => {
-    asked += 1;
-    serve(url, () => servedAt(`${upstream}${url}`))
+    requestCount += 1;
+    serve(url, () => fetchUpstream(`${upstream}${url}`))
       .then(({ status, headers, body }) =>
         pipeline(Readable.from(body), response.writeHead(status, headers)),
       )
-      // The real PCCS is away, or the client has closed the connection.
+      // The real PCCS is unreachable, or the client has closed the connection.
       .catch(() => response.destroy());
   });
   const port = await listen(server, "127.0.0.1");
   return {
     url: `http://127.0.0.1:${port}`,
-    asked: () => asked,
-    serve(how = truthfully) {
+    asked: () => requestCount,
+    serve(how = passThrough) {
       serve = how;
     },
     async stop() {
@@ -54,10 +54,12 @@ export async function startFalsePccs(upstream: string): Promise<FalsePccs> {
   };
 }
 
-async function servedAt(url: string): Promise<Served> {
-  const answer = await fetch(url);
+async function fetchUpstream(url: string): Promise<Served> {
+  const response = await fetch(url);
   const headers = Object.fromEntries(
-    [...answer.headers].filter(([name]) => !/^(connection|content-length|keep-alive)$/.test(name)),
+    [...response.headers].filter(
+      ([name]) => !/^(connection|content-length|keep-alive)$/.test(name),
+    ),
   );
-  return { status: answer.status, headers, body: [new Uint8Array(await answer.arrayBuffer())] };
+  return { status: response.status, headers, body: [new Uint8Array(await response.arrayBuffer())] };
 }

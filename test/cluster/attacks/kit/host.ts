@@ -14,15 +14,15 @@ export type Host = {
 };
 
 /** The host is honest until told otherwise. */
-export async function startHost(truth: {
+export async function startHost(upstream: {
   readonly peerPort: number;
   readonly rpcUrl: string;
   readonly pccsUrl: string;
 }): Promise<Host> {
   const [peers, chain, pccs] = await Promise.all([
-    startPeerProxy({ kind: "relay", port: truth.peerPort }),
-    startFalseChain(truth.rpcUrl),
-    startFalsePccs(truth.pccsUrl),
+    startPeerProxy({ kind: "relay", port: upstream.peerPort }),
+    startFalseChain(upstream.rpcUrl),
+    startFalsePccs(upstream.pccsUrl),
   ]);
   return {
     peers,

@@ -4,7 +4,7 @@ import { onTestFinished } from "vitest";
 import type { Frame } from "../../../../node/src/transport/codec.ts";
 import { tlsOptions } from "../../../../node/src/transport/identity.ts";
 import { listen } from "../../../../scripts/local/network/peerProxy.ts";
-import { type Attacker, type Contract, helloOf, speakOver } from "./attacker.ts";
+import { type Attacker, type Contract, encodeHello, wrapSocket } from "./attacker.ts";
 
 export type Listener = {
   readonly port: number;
@@ -16,17 +16,17 @@ export type Listener = {
 export async function listenAs(
   { identity, proof }: Attacker,
   of: Contract,
-  onTold: (frame: Frame) => void = () => {},
+  onFrame: (frame: Frame) => void = () => {},
 ): Promise<Listener> {
-  const told: Frame[] = [];
+  const frames: Frame[] = [];
   const sockets = new Set<TLSSocket>();
   const server = createServer(tlsOptions(identity), (socket) => {
     sockets.add(socket);
-    const member = speakOver(socket, (frame) => {
-      told.push(frame);
-      if (frame.kind === "hello") member.say(helloOf(of, proof));
+    const member = wrapSocket(socket, (frame) => {
+      frames.push(frame);
+      if (frame.kind === "hello") member.say(encodeHello(of, proof));
       if (frame.kind === "ping") member.say({ kind: "pong" });
-      onTold(frame);
+      onFrame(frame);
     });
   });
   const port = await listen(server, "127.0.0.1");
@@ -34,5 +34,5 @@ export async function listenAs(
     for (const socket of sockets) socket.destroy();
     server.close();
   });
-  return { port, told: () => told };
+  return { port, told: () => frames };
 }

@@ -14,7 +14,7 @@ type MachineOptions = Pick<SimulatorOptions, "faults" | "args"> & {
 };
 
 /** Ends with the test. */
-export async function machine({
+export async function startMachine({
   names,
   args = [],
   faults = [],
@@ -28,15 +28,18 @@ export async function machine({
 /**
  * A machine with an image that the contract does not list. A real KMS would ask the contract, and refuse the keys.
  */
-export async function otherImage(arena: Arena, names: readonly string[]): Promise<Simulator> {
+export async function startMachineWithOtherImage(
+  arena: Arena,
+  names: readonly string[],
+): Promise<Simulator> {
   const file = join(arena.cluster.layout.logDir, "other-compose.json");
   await writeFile(file, '{"manifest_version":2,"name":"another","runner":"docker-compose"}');
-  return await machine({ names, args: [...sameApp(arena), "--app-compose", file] });
+  return await startMachine({ names, args: [...sameAppArgs(arena), "--app-compose", file] });
 }
 
-export const nameOf = (arena: Arena, position: number): string =>
+export const getNodeName = (arena: Arena, position: number): string =>
   arena.cluster.nodes[position]?.name ?? "";
-export const sameApp = ({ cluster }: Arena): readonly string[] => [
+export const sameAppArgs = ({ cluster }: Arena): readonly string[] => [
   "--app-id",
   cluster.deployment.appId,
 ];

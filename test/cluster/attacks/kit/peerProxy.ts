@@ -31,14 +31,14 @@ const handshakeBytes = 4_096;
 export async function startPeerProxy(first: Behaviour): Promise<PeerProxy> {
   const sockets = new Set<Socket>();
   let behaviour = first;
-  const keep = <S extends Socket>(socket: S): S => {
+  const track = <S extends Socket>(socket: S): S => {
     sockets.add(socket);
     socket.setNoDelay(true);
     socket.on("error", () => undefined);
     socket.on("close", () => sockets.delete(socket));
     return socket;
   };
-  const server = createServer((socket) => meet(keep(socket), behaviour, keep));
+  const server = createServer((socket) => handleConnection(track(socket), behaviour, track));
   const port = await listen(server, "127.0.0.1");
   const cut = () => {
     for (const socket of sockets) socket.destroy();
@@ -57,20 +57,24 @@ export async function startPeerProxy(first: Behaviour): Promise<PeerProxy> {
   };
 }
 
-function meet(socket: Socket, behaviour: Behaviour, keep: <S extends Socket>(socket: S) => S) {
+function handleConnection(
+  socket: Socket,
+  behaviour: Behaviour,
+  track: <S extends Socket>(socket: S) => S,
+) {
   const host = "127.0.0.1";
   if (behaviour.kind === "terminate") {
     const { port, identity, hello } = behaviour;
     const tls = createTlsServer(tlsOptions(identity));
     tls.on("tlsClientError", () => socket.destroy());
     tls.on("secureConnection", (secured: TLSSocket) => {
-      keep(secured).write(hello);
-      join(secured, keep(connect({ host, port, ...tlsOptions(identity) })), (chunk) => chunk);
+      track(secured).write(hello);
+      join(secured, track(connect({ host, port, ...tlsOptions(identity) })), (chunk) => chunk);
     });
     tls.emit("connection", socket);
     return;
   }
-  const other = keep(connectPlain({ host, port: behaviour.port }));
+  const other = track(connectPlain({ host, port: behaviour.port }));
   join(socket, other, behaviour.kind === "relay" ? (chunk) => chunk : bitFlipper());
 }
 

@@ -33,19 +33,19 @@ export type Witness = {
   counted(name: string, labels: string): Promise<number>;
 };
 
-export async function witnessAt(node: ClusterNode): Promise<Witness> {
-  const from = linesOf(node).length;
-  const before = await metricsOf(node);
+export async function observeNode(node: ClusterNode): Promise<Witness> {
+  const from = readLogLines(node).length;
+  const before = await fetchMetrics(node);
 
   async function logged(matches: (line: LogLine) => boolean): Promise<LogLine> {
-    const found = () => linesOf(node).slice(from).find(matches);
+    const found = () => readLogLines(node).slice(from).find(matches);
     await expect.poll(found, patience).toBeDefined();
     return found() ?? expect.unreachable();
   }
 
   async function counted(name: string, labels: string): Promise<number> {
     const series = `dstack_cluster_${name}{${labels}}`;
-    return ((await metricsOf(node)).get(series) ?? 0) - (before.get(series) ?? 0);
+    return ((await fetchMetrics(node)).get(series) ?? 0) - (before.get(series) ?? 0);
   }
 
   return {
@@ -57,7 +57,7 @@ export async function witnessAt(node: ClusterNode): Promise<Witness> {
           one.msg === "peer rejected" &&
           one.reason === reason &&
           detail.test(one.detail ?? "") &&
-          checkOf(one) === check,
+          getFailedCheck(one) === check,
       );
       expect(await counted("peer_rejected_total", `reason="${reason}"`)).toBeGreaterThan(0);
       if (check !== undefined) {
@@ -68,14 +68,15 @@ export async function witnessAt(node: ClusterNode): Promise<Witness> {
   };
 }
 
-export const checkOf = ({ fault }: LogLine): string | undefined => fault?.check ?? fault?.code;
+export const getFailedCheck = ({ fault }: LogLine): string | undefined =>
+  fault?.check ?? fault?.code;
 
-function linesOf({ logFile }: ClusterNode): readonly LogLine[] {
+function readLogLines({ logFile }: ClusterNode): readonly LogLine[] {
   const whole = readFileSync(logFile, "utf8").split("\n").slice(0, -1);
   return whole.filter((line) => line.startsWith("{")).map((line) => JSON.parse(line) as LogLine);
 }
 
-async function metricsOf({ url }: ClusterNode): Promise<ReadonlyMap<string, number>> {
+async function fetchMetrics({ url }: ClusterNode): Promise<ReadonlyMap<string, number>> {
   const text = await (await fetch(`${url}/metrics`)).text();
   const rows = text.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
   return new Map(

@@ -7,21 +7,21 @@ import { startWorld, type World } from "../nodes.ts";
 
 /** A value that the tests put on the contract's lists, and one that they never do. */
 const [listed, other] = ["1d".repeat(32), "2e".repeat(32)];
-const asked = { composeHash: listed, deviceId: listed, osImageHash: listed };
+const query = { composeHash: listed, deviceId: listed, osImageHash: listed };
 
 let world: World;
 let proxies: readonly RpcProxy[];
-let untouched: string;
+let cleanSnapshot: string;
 
 beforeAll(async () => {
   world = await startWorld({ nodes: 1, genesisSize: 1 });
   proxies = await Promise.all([1, 2, 3].map(() => startRpcProxy(world.anvil.url)));
-  untouched = await world.anvil.rpc<string>("evm_snapshot");
+  cleanSnapshot = await world.anvil.rpc<string>("evm_snapshot");
 });
 afterEach(async () => {
   for (const proxy of proxies) proxy.tamper((_, answer) => answer());
-  await world.anvil.rpc("evm_revert", [untouched]);
-  untouched = await world.anvil.rpc<string>("evm_snapshot");
+  await world.anvil.rpc("evm_revert", [cleanSnapshot]);
+  cleanSnapshot = await world.anvil.rpc<string>("evm_snapshot");
 });
 afterAll(async () => {
   await Promise.all([...proxies.map((proxy) => proxy.stop()), world.stop()]);
@@ -33,7 +33,7 @@ type OwnerCall =
   | readonly ["setAllowAnyDevice" | "setRequireTcbUpToDate", boolean]
   | readonly ["setKmsRoot" | "setAppId", `0x${string}`];
 
-async function asOwner(...[name, value]: OwnerCall): Promise<void> {
+async function sendAsOwner(...[name, value]: OwnerCall): Promise<void> {
   const { anvil, membership } = world;
   const [from] = await anvil.rpc<readonly string[]>("eth_accounts");
   const definition = AbiFunction.fromAbi(membershipAbi, name);
@@ -51,7 +51,7 @@ async function open(rpcQuorum = 1, urls: readonly string[] = [world.anvil.url]) 
 
 test("a contract that allows nothing yet admits no compose hash and no device, but any image", async () => {
   const { readAdmission } = await open();
-  expect(await readAdmission(asked)).toMatchObject({
+  expect(await readAdmission(query)).toMatchObject({
     composeHashAllowed: false,
     deviceAllowed: false,
     osImageAllowed: true,
@@ -62,9 +62,9 @@ test("a contract that allows nothing yet admits no compose hash and no device, b
 
 test("the app id and the KMS root are read from the contract's current state", async () => {
   const { readAdmission } = await open();
-  await asOwner("setAppId", `0x${"Ab".repeat(20)}`.toLowerCase() as `0x${string}`);
-  await asOwner("setKmsRoot", `0x${"cd".repeat(20)}`);
-  const { appId, kmsRoot } = await readAdmission(asked);
+  await sendAsOwner("setAppId", `0x${"Ab".repeat(20)}`.toLowerCase() as `0x${string}`);
+  await sendAsOwner("setKmsRoot", `0x${"cd".repeat(20)}`);
+  const { appId, kmsRoot } = await readAdmission(query);
   expect({ appId, kmsRoot }).toEqual({
     appId: "ab".repeat(20),
     kmsRoot: `0x${"cd".repeat(20)}`,
@@ -73,23 +73,23 @@ test("the app id and the KMS root are read from the contract's current state", a
 
 test("a compose hash that is removed from the list is no longer allowed", async () => {
   const { readAdmission } = await open();
-  await asOwner("addComposeHash", `0x${listed}`);
-  expect(await readAdmission(asked)).toMatchObject({ composeHashAllowed: true });
-  expect(await readAdmission({ ...asked, composeHash: other })).toMatchObject({
+  await sendAsOwner("addComposeHash", `0x${listed}`);
+  expect(await readAdmission(query)).toMatchObject({ composeHashAllowed: true });
+  expect(await readAdmission({ ...query, composeHash: other })).toMatchObject({
     composeHashAllowed: false,
   });
-  await asOwner("removeComposeHash", `0x${listed}`);
-  expect(await readAdmission(asked)).toMatchObject({ composeHashAllowed: false });
+  await sendAsOwner("removeComposeHash", `0x${listed}`);
+  expect(await readAdmission(query)).toMatchObject({ composeHashAllowed: false });
 });
 
 test("once images are listed, a machine that measured none is not allowed", async () => {
   const { readAdmission } = await open();
-  const unmeasured = { ...asked, osImageHash: null };
+  const unmeasured = { ...query, osImageHash: null };
   expect(await readAdmission(unmeasured)).toMatchObject({ osImageAllowed: true });
-  await asOwner("addOsImageHash", `0x${listed}`);
+  await sendAsOwner("addOsImageHash", `0x${listed}`);
   const restricted = { osImagesRestricted: true };
   expect(await readAdmission(unmeasured)).toMatchObject({ ...restricted, osImageAllowed: false });
-  expect(await readAdmission(asked)).toMatchObject({ ...restricted, osImageAllowed: true });
+  expect(await readAdmission(query)).toMatchObject({ ...restricted, osImageAllowed: true });
 });
 
 test("the admission read here agrees with the contract's isAppAllowed", async () => {
@@ -115,11 +115,11 @@ test("the admission read here agrees with the contract's isAppAllowed", async ()
     fc.array(quote, { minLength: 1 }),
     async (set, all) => {
       const before = await anvil.rpc<string>("evm_snapshot");
-      if (set.compose) await asOwner("addComposeHash", `0x${listed}`);
-      if (set.device) await asOwner("addDevice", `0x${listed}`);
-      if (set.image) await asOwner("addOsImageHash", `0x${listed}`);
-      await asOwner("setAllowAnyDevice", set.anyDevice);
-      await asOwner("setRequireTcbUpToDate", set.upToDate);
+      if (set.compose) await sendAsOwner("addComposeHash", `0x${listed}`);
+      if (set.device) await sendAsOwner("addDevice", `0x${listed}`);
+      if (set.image) await sendAsOwner("addOsImageHash", `0x${listed}`);
+      await sendAsOwner("setAllowAnyDevice", set.anyDevice);
+      await sendAsOwner("setRequireTcbUpToDate", set.upToDate);
       for (const { tcbStatus, ...of } of all) {
         const word = `0x${"00".repeat(32)}` as const;
         const address = `0x${"00".repeat(20)}` as const;
@@ -139,11 +139,19 @@ test("the admission read here agrees with the contract's isAppAllowed", async ()
           data: AbiFunction.encodeData(isAppAllowed, [info]),
         };
         const answer = await anvil.rpc<`0x${string}`>("eth_call", [call, "latest"]);
-        const [said] = AbiFunction.decodeResult(isAppAllowed, answer) as readonly [boolean, string];
+        const [isAllowedByContract] = AbiFunction.decodeResult(isAppAllowed, answer) as readonly [
+          boolean,
+          string,
+        ];
         const read = await readAdmission(of);
-        const meets = !read.tcbUpToDateRequired || tcbStatus === "UpToDate";
-        const follows = [read.composeHashAllowed, read.deviceAllowed, read.osImageAllowed, meets];
-        expect(follows.every(Boolean)).toBe(said);
+        const meetsTcbPolicy = !read.tcbUpToDateRequired || tcbStatus === "UpToDate";
+        const checks = [
+          read.composeHashAllowed,
+          read.deviceAllowed,
+          read.osImageAllowed,
+          meetsTcbPolicy,
+        ];
+        expect(checks.every(Boolean)).toBe(isAllowedByContract);
       }
       await anvil.rpc("evm_revert", [before]);
     },
@@ -159,8 +167,9 @@ const composeSelector = AbiFunction.getSelector(
 /** Claims that every compose hash is allowed. */
 const allowsAll: Tamper = async (call, answer) => {
   const [request] = call.params as readonly { readonly data?: string }[];
-  const isAsked = call.method === "eth_call" && request?.data?.startsWith(composeSelector);
-  return isAsked ? JSON.stringify({ result: `0x${"0".repeat(63)}1` }) : await answer();
+  const isComposeHashCall =
+    call.method === "eth_call" && request?.data?.startsWith(composeSelector);
+  return isComposeHashCall ? JSON.stringify({ result: `0x${"0".repeat(63)}1` }) : await answer();
 };
 
 test("an endpoint that lies about the list is outvoted, and two endpoints that differ decide nothing", async () => {
@@ -170,14 +179,14 @@ test("an endpoint that lies about the list is outvoted, and two endpoints that d
     proxies.map(({ url }) => url),
   );
   first?.tamper(allowsAll);
-  expect(await readAdmission(asked)).toMatchObject({ composeHashAllowed: false });
+  expect(await readAdmission(query)).toMatchObject({ composeHashAllowed: false });
 
   const two = await open(
     2,
     proxies.slice(0, 2).map(({ url }) => url),
   );
   second?.tamper((_, answer) => answer());
-  await expect(two.readAdmission(asked)).rejects.toMatchObject({
+  await expect(two.readAdmission(query)).rejects.toMatchObject({
     fault: { code: "chain.disputed" },
   });
 });
@@ -186,18 +195,18 @@ test("all admission calls to an endpoint read the same block, even if the chain 
   const [proxy] = proxies;
   if (proxy === undefined) throw new Error("expected an endpoint");
   const { readAdmission } = await open(1, [proxy.url]);
-  await asOwner("addComposeHash", `0x${listed}`);
-  // The list changes after the newest block was read, and before any question about it.
+  await sendAsOwner("addComposeHash", `0x${listed}`);
+  // The list changes after the newest block was read, and before the first call for that block.
   let changed = false;
   proxy.tamper(async (call, answer) => {
     if (call.method === "eth_call" && !changed) {
       changed = true;
-      await asOwner("removeComposeHash", `0x${listed}`);
+      await sendAsOwner("removeComposeHash", `0x${listed}`);
     }
     return await answer();
   });
-  expect(await readAdmission(asked)).toMatchObject({ composeHashAllowed: true });
-  expect(await readAdmission(asked)).toMatchObject({ composeHashAllowed: false });
+  expect(await readAdmission(query)).toMatchObject({ composeHashAllowed: true });
+  expect(await readAdmission(query)).toMatchObject({ composeHashAllowed: false });
 });
 
 test("reading the admission fails if the endpoint is unreachable", async () => {
@@ -205,7 +214,7 @@ test("reading the admission fails if the endpoint is unreachable", async () => {
   if (proxy === undefined) throw new Error("expected an endpoint");
   const { readAdmission } = await open(1, [proxy.url]);
   proxy.tamper(() => Promise.reject(new Error("away")));
-  await expect(readAdmission(asked)).rejects.toMatchObject({
+  await expect(readAdmission(query)).rejects.toMatchObject({
     fault: { code: "chain.unreachable" },
   });
 });
@@ -214,18 +223,18 @@ test("a policy change is reported only for block ranges that contain it", async 
   const { policyChanged } = await open(2, [world.anvil.url, ...proxies.map(({ url }) => url)]);
   const newest = async () => BigInt(await world.anvil.rpc<string>("eth_blockNumber"));
   const before = await newest();
-  await asOwner("addComposeHash", `0x${listed}`);
+  await sendAsOwner("addComposeHash", `0x${listed}`);
   const changed = await newest();
   await world.anvil.rpc("evm_mine");
   expect(await policyChanged(before + 1n, changed)).toBe(true);
   expect(await policyChanged(changed + 1n, await newest())).toBe(false);
 
   // Endpoints that hide the change do not matter while one reports it.
-  for (const proxy of proxies) proxy.tamper(concealsLogs);
+  for (const proxy of proxies) proxy.tamper(hidesLogs);
   expect(await policyChanged(before + 1n, changed)).toBe(true);
 });
 
-const concealsLogs: Tamper = async ({ method }, answer) =>
+const hidesLogs: Tamper = async ({ method }, answer) =>
   method === "eth_getLogs" ? JSON.stringify({ result: [] }) : await answer();
 
 test("checking for policy changes fails if no endpoint returns logs", async () => {

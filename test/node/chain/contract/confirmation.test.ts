@@ -1,24 +1,24 @@
 import { expect, test } from "vitest";
 import {
-  confirmedBlock,
   handOver,
-  isAboutOlder,
+  isHistoricalCall,
   mine,
-  open,
-  proxyOf,
-  prunes,
-  worldInTerm1,
-  worldOf,
+  openRecordedChain,
+  readConfirmation,
+  rejectsHistoricalCalls,
+  startTestProxy,
+  startTestWorld,
+  startWorldInMandate1,
 } from "../confirming.ts";
 
 test("with three confirmations, a mandate is confirmed from its third block on", async () => {
-  const world = await worldInTerm1();
-  const { chain } = await open(world);
+  const world = await startWorldInMandate1();
+  const { chain } = await openRecordedChain(world);
   const started = Number((await chain.read()).block.number);
-  const seen = [await confirmedBlock(chain)];
+  const seen = [await readConfirmation(chain)];
   for (const _ of [1, 2, 3]) {
     await mine(world);
-    seen.push(await confirmedBlock(chain));
+    seen.push(await readConfirmation(chain));
   }
   expect(seen).toEqual([
     { mandate: 1, confirmed: false, number: started },
@@ -29,52 +29,52 @@ test("with three confirmations, a mandate is confirmed from its third block on",
 });
 
 test("a node that starts late finds a mandate confirmed without waiting for new blocks", async () => {
-  const world = await worldInTerm1();
+  const world = await startWorldInMandate1();
   await mine(world, 2);
-  expect((await (await open(world)).chain.read()).view.confirmed).toBe(true);
+  expect((await (await openRecordedChain(world)).chain.read()).view.confirmed).toBe(true);
 });
 
 test("with one confirmation, every mandate is confirmed at once, without reading older blocks", async () => {
-  const world = await worldInTerm1();
-  const proxy = await proxyOf(world);
-  const { chain } = await open(world, { rpcUrls: [proxy.url], confirmations: 1 });
+  const world = await startWorldInMandate1();
+  const proxy = await startTestProxy(world);
+  const { chain } = await openRecordedChain(world, { rpcUrls: [proxy.url], confirmations: 1 });
 
   expect((await chain.read()).view.confirmed).toBe(true);
-  expect(proxy.calls.filter(isAboutOlder)).toEqual([]);
+  expect(proxy.calls.filter(isHistoricalCall)).toEqual([]);
 });
 
 test("no mandate is confirmed while the chain has fewer blocks than the required confirmations", async () => {
-  const world = await worldInTerm1();
-  const { chain, lines } = await open(world, { confirmations: 1_000 });
+  const world = await startWorldInMandate1();
+  const { chain, lines } = await openRecordedChain(world, { confirmations: 1_000 });
   expect((await chain.read()).view.confirmed).toBe(false);
   expect(lines).toEqual([]);
 });
 
 test("looking back to before the contract's deployment confirms nothing and logs nothing", async () => {
-  const world = await worldInTerm1();
-  const blocks = Number((await (await open(world)).chain.read()).block.number);
-  const { chain, lines } = await open(world, { confirmations: blocks + 1 });
+  const world = await startWorldInMandate1();
+  const blocks = Number((await (await openRecordedChain(world)).chain.read()).block.number);
+  const { chain, lines } = await openRecordedChain(world, { confirmations: blocks + 1 });
   expect((await chain.read()).view.confirmed).toBe(false);
   expect(lines).toEqual([]);
 });
 
 test("a new mandate is not confirmed though the one before it was", async () => {
-  const world = await worldInTerm1();
-  const { chain } = await open(world);
+  const world = await startWorldInMandate1();
+  const { chain } = await openRecordedChain(world);
   await mine(world, 2);
   expect((await chain.read()).view.confirmed).toBe(true);
 
   await handOver(world);
-  expect(await confirmedBlock(chain)).toMatchObject({ mandate: 2, confirmed: false });
+  expect(await readConfirmation(chain)).toMatchObject({ mandate: 2, confirmed: false });
   await mine(world, 2);
-  expect(await confirmedBlock(chain)).toMatchObject({ mandate: 2, confirmed: true });
+  expect(await readConfirmation(chain)).toMatchObject({ mandate: 2, confirmed: true });
 });
 
 test("a registration in mandate 1 leaves the mandate confirmed, because the roster is unchanged", async () => {
-  const world = await worldOf({ nodes: 2, genesisSize: 1 });
+  const world = await startTestWorld({ nodes: 2, genesisSize: 1 });
   await world.register(0);
   await mine(world, 2);
-  const { chain } = await open(world);
+  const { chain } = await openRecordedChain(world);
   expect((await chain.read()).view.confirmed).toBe(true);
 
   await world.register(1);
@@ -84,46 +84,46 @@ test("a registration in mandate 1 leaves the mandate confirmed, because the rost
 });
 
 test("a confirmed mandate is not checked again, and an unconfirmed one is checked once per block", async () => {
-  const world = await worldInTerm1();
-  const proxy = await proxyOf(world);
-  const { chain } = await open(world, { rpcUrls: [proxy.url] });
-  const asked = () => proxy.calls.filter(isAboutOlder).length;
+  const world = await startWorldInMandate1();
+  const proxy = await startTestProxy(world);
+  const { chain } = await openRecordedChain(world, { rpcUrls: [proxy.url] });
+  const countHistoricalCalls = () => proxy.calls.filter(isHistoricalCall).length;
   for (const _ of [1, 2, 3]) await Promise.all([chain.read(), chain.read()]);
-  expect(asked()).toBe(1);
+  expect(countHistoricalCalls()).toBe(1);
 
   await mine(world);
   await chain.read();
   await mine(world);
   expect((await chain.read()).view.confirmed).toBe(true);
-  expect(asked()).toBe(3);
+  expect(countHistoricalCalls()).toBe(3);
   for (const _ of [1, 2, 3]) {
     await mine(world);
     expect((await chain.read()).view.confirmed).toBe(true);
   }
-  expect(asked()).toBe(3);
+  expect(countHistoricalCalls()).toBe(3);
 });
 
 test("the same block returns the same view object, confirmed or not", async () => {
-  const world = await worldInTerm1();
-  const { chain } = await open(world);
+  const world = await startWorldInMandate1();
+  const { chain } = await openRecordedChain(world);
   expect(await chain.read()).toBe(await chain.read());
   await mine(world, 2);
   expect(await chain.read()).toBe(await chain.read());
 });
 
 test("a rollback to before a mandate's third block makes it unconfirmed again", async () => {
-  const world = await worldInTerm1();
-  const { chain } = await open(world);
+  const world = await startWorldInMandate1();
+  const { chain } = await openRecordedChain(world);
   await mine(world, 2);
-  expect(await confirmedBlock(chain)).toMatchObject({ mandate: 1, confirmed: true });
+  expect(await readConfirmation(chain)).toMatchObject({ mandate: 1, confirmed: true });
 
   await world.anvil.rpc("anvil_rollback", [1]);
-  expect(await confirmedBlock(chain)).toMatchObject({ mandate: 1, confirmed: false });
+  expect(await readConfirmation(chain)).toMatchObject({ mandate: 1, confirmed: false });
 });
 
 test("a reorganisation that starts the same mandate later makes it unconfirmed, even at the same height", async () => {
-  const world = await worldInTerm1();
-  const { chain } = await open(world);
+  const world = await startWorldInMandate1();
+  const { chain } = await openRecordedChain(world);
   const started = await chain.read();
   const hash = (
     await world.anvil.rpc<{ transactions: readonly string[] }>("eth_getBlockByNumber", [
@@ -133,15 +133,15 @@ test("a reorganisation that starts the same mandate later makes it unconfirmed, 
   ).transactions[0];
   const raw = await world.anvil.rpc<string>("eth_getRawTransactionByHash", [hash]);
   await mine(world, 3);
-  const before = await confirmedBlock(chain);
+  const before = await readConfirmation(chain);
   expect(before).toMatchObject({ mandate: 1, confirmed: true });
 
   // Four blocks are replaced by four empty ones. The registration is mined in a fifth.
   await world.anvil.rpc("anvil_reorg", [4, []]);
   await world.anvil.rpc("eth_sendRawTransaction", [raw]);
-  // The node answers before it has mined that block.
+  // The node responds before it has mined that block.
   await expect
-    .poll(() => confirmedBlock(chain))
+    .poll(() => readConfirmation(chain))
     .toEqual({
       mandate: 1,
       confirmed: false,
@@ -149,12 +149,12 @@ test("a reorganisation that starts the same mandate later makes it unconfirmed, 
     });
   expect((await chain.read()).view.roster.hash).toBe(started.view.roster.hash);
   await mine(world, 2);
-  expect(await confirmedBlock(chain)).toMatchObject({ mandate: 1, confirmed: true });
+  expect(await readConfirmation(chain)).toMatchObject({ mandate: 1, confirmed: true });
 });
 
 test("a reorganisation that leaves the mandate's own block alone leaves it confirmed", async () => {
-  const world = await worldInTerm1();
-  const { chain } = await open(world);
+  const world = await startWorldInMandate1();
+  const { chain } = await openRecordedChain(world);
   await mine(world, 4);
   expect((await chain.read()).view.confirmed).toBe(true);
   const { block } = await chain.read();
@@ -166,10 +166,10 @@ test("a reorganisation that leaves the mandate's own block alone leaves it confi
 });
 
 test("an endpoint without old state confirms nothing, and is logged once", async () => {
-  const world = await worldInTerm1();
-  const proxy = await proxyOf(world);
-  proxy.tamper(prunes);
-  const { chain, lines } = await open(world, { rpcUrls: [proxy.url] });
+  const world = await startWorldInMandate1();
+  const proxy = await startTestProxy(world);
+  proxy.tamper(rejectsHistoricalCalls);
+  const { chain, lines } = await openRecordedChain(world, { rpcUrls: [proxy.url] });
   for (const _ of [1, 2, 3]) {
     await mine(world);
     expect((await chain.read()).view).toMatchObject({ mandate: 1, confirmed: false });
@@ -186,7 +186,7 @@ test("an endpoint without old state confirms nothing, and is logged once", async
     },
   ]);
 
-  proxy.tamper((_, answer) => answer());
+  proxy.tamper((_, forward) => forward());
   await mine(world);
   expect((await chain.read()).view.confirmed).toBe(true);
 });

@@ -38,7 +38,7 @@ beforeAll(async () => {
 });
 afterAll(() => anvil.stop());
 
-function finderAt(provider: Provider) {
+function createFinder(provider: Provider) {
   const { rangeMax = Number.POSITIVE_INFINITY, isPruned, scanRequestsMax = 500 } = provider;
   const real = createRpcEndpoint(anvil.url, 0, 30_000);
   const requests: string[] = [];
@@ -52,52 +52,56 @@ function finderAt(provider: Provider) {
   };
   const limits = { pauseMs: 0, scanRequestsMax };
   const find = createTokenNameFinder(failover([{ name: "provider", call }]), contract, limits);
-  async function namesOf(...tokenIds: readonly bigint[]) {
+  async function findNames(...tokenIds: readonly bigint[]) {
     const names = new Map<bigint, string>();
     const { signal } = new AbortController();
     await find({ tokenIds, newestBlock, onName: (id, name) => names.set(id, name), signal });
     return tokenIds.map((id) => names.get(id));
   }
-  return { namesOf, requests };
+  return { namesOf: findNames, requests };
 }
 
-const all = ["node1", "zürich", ""];
+const allNames = ["node1", "zürich", ""];
 /** The request for all blocks, and one for each size of range down to ten blocks. */
 const probes = 6;
 
 test("an endpoint without limits gives all names in one request", async () => {
-  const { namesOf, requests } = finderAt({});
-  expect(await namesOf(1n, 2n, 3n)).toEqual(all);
+  const { namesOf: findNames, requests } = createFinder({});
+  expect(await findNames(1n, 2n, 3n)).toEqual(allNames);
   expect(requests).toEqual(["eth_getLogs"]);
 });
 
 test("a new token is found in the newest blocks", async () => {
-  const { namesOf, requests } = finderAt({ rangeMax: 10, isPruned: true });
-  expect(await namesOf(3n)).toEqual([""]);
+  const { namesOf: findNames, requests } = createFinder({ rangeMax: 10, isPruned: true });
+  expect(await findNames(3n)).toEqual([""]);
   expect(requests).toHaveLength(probes);
 });
 
 test("with a limited range, old mints are found by a binary search", async () => {
-  const { namesOf, requests } = finderAt({ rangeMax: 10, scanRequestsMax: 0 });
-  expect(await namesOf(1n, 2n, 3n)).toEqual(all);
+  const { namesOf: findNames, requests } = createFinder({ rangeMax: 10, scanRequestsMax: 0 });
+  expect(await findNames(1n, 2n, 3n)).toEqual(allNames);
   expect(requests.length).toBeLessThanOrEqual(probes + 2 * 7);
 });
 
 test("with a limited range and pruned state, old mints are found by going back range by range", async () => {
-  const { namesOf, requests } = finderAt({ rangeMax: 100, isPruned: true });
-  expect(await namesOf(1n, 2n, 3n)).toEqual(all);
+  const { namesOf: findNames, requests } = createFinder({ rangeMax: 100, isPruned: true });
+  expect(await findNames(1n, 2n, 3n)).toEqual(allNames);
   expect(requests.length).toBeLessThanOrEqual(probes + 3);
 });
 
 test("all searches of a process share one limit for going back", async () => {
-  const { namesOf, requests } = finderAt({ rangeMax: 10, isPruned: true, scanRequestsMax: 5 });
-  expect(await namesOf(1n, 3n)).toEqual([undefined, ""]);
-  expect(await namesOf(1n)).toEqual([undefined]);
+  const { namesOf: findNames, requests } = createFinder({
+    rangeMax: 10,
+    isPruned: true,
+    scanRequestsMax: 5,
+  });
+  expect(await findNames(1n, 3n)).toEqual([undefined, ""]);
+  expect(await findNames(1n)).toEqual([undefined]);
   expect(requests).toHaveLength(2 * (probes + 1) + 5);
 });
 
 test("an endpoint that returns no logs at all ends the search with its reason", async () => {
-  const { namesOf, requests } = finderAt({ rangeMax: 0 });
-  await expect(namesOf(1n)).rejects.toThrow("block range is too wide");
+  const { namesOf: findNames, requests } = createFinder({ rangeMax: 0 });
+  await expect(findNames(1n)).rejects.toThrow("block range is too wide");
   expect(requests).toHaveLength(probes);
 });

@@ -1,4 +1,4 @@
-/** What a node and the commands say of contracts that they cannot work with. */
+/** The errors that a node and the commands report for unsupported contracts. */
 import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
@@ -10,7 +10,7 @@ import {
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../../../scripts/contracts/membership.ts";
 import { readRoster } from "../../../../scripts/operations/receipts/roster.ts";
-import { faultOf } from "../../../support/faults.ts";
+import { catchFault } from "../../../support/faults.ts";
 import { deployMembership } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { startWorld, type World } from "../nodes.ts";
@@ -24,27 +24,27 @@ beforeAll(async () => {
   world = await startWorld({ nodes: 1, genesisSize: 1 });
   rpc = createRpcEndpoint(world.anvil.url, 0, patienceMs);
   const deployment = { kmsRoot: `0x${"11".repeat(20)}`, appId: "22".repeat(20), genesisSize: 3 };
-  const deployBy = async (release: "d8055840" | "e48c7c7e") =>
+  const deployRelease = async (release: "d8055840" | "e48c7c7e") =>
     (await deployMembership(world.anvil, { ...deployment, release })).contract;
-  earlier = await deployBy("d8055840");
-  released = await deployBy("e48c7c7e");
+  earlier = await deployRelease("d8055840");
+  released = await deployRelease("e48c7c7e");
 });
 afterAll(() => world?.stop());
 
-const whyEarlier =
+const tooOldMessage =
   /it is of an earlier version than 1, .*: run the release that created it, or deploy/;
 
 test("a node refuses a contract older than version 1 at startup, and says what to do", async () => {
-  const reason = expect.stringMatching(whyEarlier);
-  expect(await faultOf(world.chain(0, { contract: earlier }))).toMatchObject({
+  const reason = expect.stringMatching(tooOldMessage);
+  expect(await catchFault(world.chain(0, { contract: earlier }))).toMatchObject({
     code: "chain.wrongContract",
     reason,
   });
 });
 
 test("the commands refuse a contract older than version 1", async () => {
-  await expect(readRoster(rpc, earlier)).rejects.toThrow(whyEarlier);
-  await expect(membershipReader(rpc, earlier).tokenCount()).rejects.toThrow(whyEarlier);
+  await expect(readRoster(rpc, earlier)).rejects.toThrow(tooOldMessage);
+  await expect(membershipReader(rpc, earlier).tokenCount()).rejects.toThrow(tooOldMessage);
 });
 
 test("a released contract without VERSION is version 1", async () => {
@@ -58,8 +58,8 @@ test("this version's contract is version 2", async () => {
   expect(await readRoster(rpc, contract)).toMatchObject({ format: 2, contractVersion: 2 });
 });
 
-/** Answers as a contract of that version, or as one that has no such function. */
-function answering(version: bigint | null): Endpoint {
+/** An endpoint that responds like a contract of this version, or (null) like one without a VERSION function. */
+function stubVersionEndpoint(version: bigint | null): Endpoint {
   const definition = AbiFunction.fromAbi(membershipAbi, "VERSION");
   return {
     name: "rpc 1",
@@ -72,7 +72,7 @@ function answering(version: bigint | null): Endpoint {
 }
 
 test("a contract of a later version needs a later release", async () => {
-  expect(await identifyContract(answering(3n), released)).toEqual({
+  expect(await identifyContract(stubVersionEndpoint(3n), released)).toEqual({
     problem: expect.stringMatching(
       /^its version is 3, .* up to 2: run the release that created it/,
     ),
@@ -80,7 +80,7 @@ test("a contract of a later version needs a later release", async () => {
 });
 
 test("a contract that reverts every call is not the membership contract, even without revert data", async () => {
-  expect(await identifyContract(answering(null), released)).toEqual({
+  expect(await identifyContract(stubVersionEndpoint(null), released)).toEqual({
     problem: expect.stringMatching(/^it refuses mandate\(\): expected the address at which/),
   });
 });

@@ -3,10 +3,10 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { type Watch, watchChain } from "../../../../node/src/chain/contract/watch.ts";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
-import { bootOf, rosterOfBoots, viewOf } from "../../consensus/support.ts";
+import { makeBoot, makeRoster, makeView } from "../../consensus/support.ts";
 
 const view: ChainView = {
-  view: viewOf(rosterOfBoots([bootOf(0)]), 1, bootOf(0)),
+  view: makeView(makeRoster([makeBoot(0)]), 1, makeBoot(0)),
   members: [],
   pending: [],
   owner: "0x",
@@ -16,14 +16,14 @@ const view: ChainView = {
 const minuteMs = 60_000;
 let stop: AbortController;
 let isCalm: boolean;
-let isAway: boolean;
+let isUnreachable: boolean;
 let reads: number;
 let watch: Watch;
 
 beforeEach(() => {
   vi.useFakeTimers();
   stop = new AbortController();
-  [isCalm, isAway, reads] = [true, false, 0];
+  [isCalm, isUnreachable, reads] = [true, false, 0];
   watch = watchChain({
     chain: { read: () => read() },
     pollMs: minuteMs,
@@ -41,35 +41,35 @@ afterEach(async () => {
 
 async function read(): Promise<ChainView> {
   reads += 1;
-  if (isAway) throw unreachable("nobody answers");
+  if (isUnreachable) throw unreachable("nobody answers");
   return view;
 }
 
-async function readsIn(ms: number): Promise<number> {
+async function countReadsDuring(ms: number): Promise<number> {
   const before = reads;
   await vi.advanceTimersByTimeAsync(ms);
   return reads - before;
 }
 
 test("the contract is read once a minute while no change is expected", async () => {
-  await readsIn(10 * minuteMs);
-  expect(await readsIn(60 * minuteMs)).toBe(60);
+  await countReadsDuring(10 * minuteMs);
+  expect(await countReadsDuring(60 * minuteMs)).toBe(60);
 });
 
 test("the contract is read twice a second while a change is expected", async () => {
-  await readsIn(10 * minuteMs);
+  await countReadsDuring(10 * minuteMs);
   isCalm = false;
-  expect(await readsIn(1_000)).toBeGreaterThanOrEqual(1);
-  expect(await readsIn(minuteMs)).toBe(120);
+  expect(await countReadsDuring(1_000)).toBeGreaterThanOrEqual(1);
+  expect(await countReadsDuring(minuteMs)).toBe(120);
   isCalm = true;
-  expect(await readsIn(5 * minuteMs)).toBeLessThan(25);
+  expect(await countReadsDuring(5 * minuteMs)).toBeLessThan(25);
 });
 
 test("a hint triggers a read soon, and repeated hints are rate-limited", async () => {
-  await readsIn(10 * minuteMs);
+  await countReadsDuring(10 * minuteMs);
   watch.hurry();
-  expect(await readsIn(500)).toBe(1);
-  await readsIn(10 * minuteMs);
+  expect(await countReadsDuring(500)).toBe(1);
+  await countReadsDuring(10 * minuteMs);
   const before = reads;
   for (let at = 0; at < 600; at += 1) {
     watch.hurry();
@@ -79,7 +79,7 @@ test("a hint triggers a read soon, and repeated hints are rate-limited", async (
 });
 
 test("an unreachable endpoint is polled every five seconds, even if no change is expected", async () => {
-  isAway = true;
-  await readsIn(10 * minuteMs);
-  expect(await readsIn(minuteMs)).toBe(12);
+  isUnreachable = true;
+  await countReadsDuring(10 * minuteMs);
+  expect(await countReadsDuring(minuteMs)).toBe(12);
 });

@@ -1,30 +1,30 @@
 import { expect, test } from "vitest";
 import { failover } from "../../../../node/src/chain/endpoints/failover.ts";
 import { type Endpoint, RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { skippingPauses } from "../../../support/pauses.ts";
+import { skipPauses } from "../../../support/pauses.ts";
 
-const pauses = skippingPauses();
+const pauses = skipPauses();
 
-/** An endpoint that gives each of these answers or errors once, and the last one again and again. */
-function endpoint(name: string, ...answers: readonly (string | RpcRefusal)[]) {
-  const left = [...answers];
+/** An endpoint that returns each of these responses or errors once, and then repeats the last one. */
+function stubEndpoint(name: string, ...responses: readonly (string | RpcRefusal)[]) {
+  const remaining = [...responses];
   const asked: string[] = [];
   const call: Endpoint["call"] = async (method) => {
     asked.push(method);
-    const answer = left.length > 1 ? left.shift() : left[0];
-    if (answer instanceof RpcRefusal) throw answer;
-    return answer;
+    const response = remaining.length > 1 ? remaining.shift() : remaining[0];
+    if (response instanceof RpcRefusal) throw response;
+    return response;
   };
   return { name, call, asked };
 }
 
 const refusal = (code: number, message: string, method = "eth_getBalance") =>
   new RpcRefusal(code, message, null, { method, status: 200 });
-const spent = refusal(-32_005, "daily request count exceeded, request rate limited");
-const limited = refusal(-32_016, "over rate limit");
+const overDailyQuota = refusal(-32_005, "daily request count exceeded, request rate limited");
+const rateLimited = refusal(-32_016, "over rate limit");
 
 test("an endpoint that refuses a call because of its own limits is skipped, and is not called first again", async () => {
-  const [first, second] = [endpoint("first", spent), endpoint("second", "0x1")];
+  const [first, second] = [stubEndpoint("first", overDailyQuota), stubEndpoint("second", "0x1")];
   const { call } = failover([first, second]);
   expect(await call("eth_getBalance", [])).toBe("0x1");
   expect(await call("eth_getBalance", [])).toBe("0x1");
@@ -33,21 +33,24 @@ test("an endpoint that refuses a call because of its own limits is skipped, and 
 
 test("a revert is not retried at another endpoint", async () => {
   const reverted = new RpcRefusal(3, "execution reverted", "0x");
-  const [first, second] = [endpoint("first", reverted), endpoint("second", "0x1")];
+  const [first, second] = [stubEndpoint("first", reverted), stubEndpoint("second", "0x1")];
   await expect(failover([first, second]).call("eth_call", [])).rejects.toBe(reverted);
   expect(second.asked).toEqual([]);
 });
 
 test("calls are retried with growing pauses while all endpoints are rate-limited", async () => {
-  const [first, second] = [endpoint("first", limited), endpoint("second", limited, limited, "0x1")];
+  const [first, second] = [
+    stubEndpoint("first", rateLimited),
+    stubEndpoint("second", rateLimited, rateLimited, "0x1"),
+  ];
   expect(await failover([first, second]).call("eth_getBalance", [])).toBe("0x1");
   expect(pauses()).toEqual([250, 500]);
 });
 
 test("the error lists each endpoint's reason when all of them fail", async () => {
   const both = [
-    endpoint("first", spent),
-    endpoint("second", refusal(-32_600, "Must be authenticated!")),
+    stubEndpoint("first", overDailyQuota),
+    stubEndpoint("second", refusal(-32_600, "Must be authenticated!")),
   ];
   await expect(failover(both).call("eth_getBalance", [])).rejects.toMatchObject({
     fault: {
@@ -62,8 +65,8 @@ test("the error lists each endpoint's reason when all of them fail", async () =>
 test("a log range that is too long fails with chain.tooLarge, unless another endpoint accepts it", async () => {
   const short = refusal(-32_614, "eth_getLogs is limited to a 5 range", "eth_getLogs");
   const tooLarge = { fault: { code: "chain.tooLarge" } };
-  const { call } = failover([endpoint("first", short), endpoint("second", spent)]);
+  const { call } = failover([stubEndpoint("first", short), stubEndpoint("second", overDailyQuota)]);
   await expect(call("eth_getLogs", [])).rejects.toMatchObject(tooLarge);
-  const better = failover([endpoint("first", short), endpoint("second", "[]")]);
+  const better = failover([stubEndpoint("first", short), stubEndpoint("second", "[]")]);
   expect(await better.call("eth_getLogs", [])).toBe("[]");
 });

@@ -14,7 +14,7 @@ import {
   stillIndexing,
 } from "../../../../scripts/local/network/providers.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../support/rpcProxy.ts";
-import { bootKeyOf, lastTransaction, startWorld, type World } from "../nodes.ts";
+import { lastTransaction, startWorld, testBootKey, type World } from "../nodes.ts";
 
 let world: World;
 let proxies: readonly RpcProxy[];
@@ -29,23 +29,23 @@ afterAll(async () => {
   await Promise.all([...proxies.map((proxy) => proxy.stop()), world.stop()]);
 });
 beforeEach(async () => {
-  for (const proxy of proxies) proxy.tamper((_, answer) => answer());
+  for (const proxy of proxies) proxy.tamper((_, forward) => forward());
   const rpcUrls = proxies.map(({ url }) => url);
   chain = await world.chain(0, { rpcUrls, rpcQuorum: 2 });
 });
 
 const announce = (at: number) =>
-  chain.announceBoot(bootKeyOf(0), `0x${at.toString(16).padStart(64, "0")}`);
-const logs = () => chain.call("eth_getLogs", [{ fromBlock: "0x0", toBlock: "latest" }]);
+  chain.announceBoot(testBootKey(0), `0x${at.toString(16).padStart(64, "0")}`);
+const fetchLogs = () => chain.call("eth_getLogs", [{ fromBlock: "0x0", toBlock: "latest" }]);
 
 test.each<[string, Tamper]>([
   ["over its daily limit", overDailyLimit],
   ["still indexing transactions", stillIndexing],
-])("with one endpoint %s, transactions are mined and events read", async (_, how) => {
-  proxies[0]?.tamper(how);
+])("with one endpoint %s, transactions are mined and events read", async (_, tamper) => {
+  proxies[0]?.tamper(tamper);
   for (const at of [1, 2, 3, 4]) await announce(at);
   expect(chain.funds.problem()).toBeNull();
-  expect(await logs()).not.toEqual([]);
+  expect(await fetchLogs()).not.toEqual([]);
   expect((await chain.read()).view.mandate).toBe(1);
 });
 
@@ -69,7 +69,7 @@ test("a contract wallet's signature is valid if a quorum of endpoints confirms i
 
 test("a per-second rate limit is waited out when all endpoints have one", async () => {
   for (const proxy of proxies) proxy.tamper(overRateLimit(2));
-  expect(await logs()).not.toEqual([]);
+  expect(await fetchLogs()).not.toEqual([]);
   for (const proxy of proxies) proxy.tamper(overRateLimit(2));
   expect((await chain.read()).view.mandate).toBe(1);
   for (const proxy of proxies) proxy.tamper(overRateLimit(2));

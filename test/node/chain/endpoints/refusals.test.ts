@@ -1,4 +1,4 @@
-/** The errors of the programs and providers that stand behind RPC endpoints, in their own words. */
+/** The exact error messages of the clients and providers behind RPC endpoints. */
 import { expect, test } from "vitest";
 import {
   classifyRefusal,

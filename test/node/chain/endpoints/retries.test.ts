@@ -4,29 +4,31 @@ import { type RpcCall, startRpcProxy, type Tamper } from "../../../support/rpcPr
 import { startWorld, type World } from "../nodes.ts";
 
 /**
- * Every third call goes to a machine that is one block behind, and that answers in geth's words.
+ * Every third call goes to a backend that is one block behind and returns geth's error messages.
  *
- * @param unknown the hash of the block that this machine does not have yet
+ * @param unknownHash the hash of the block that this backend does not have yet
  */
-function oneBehind(world: World, unknown: string): Tamper {
+function withLaggingBackend(world: World, unknownHash: string): Tamper {
   let calls = 0;
-  return async (call, answer) => {
+  return async (call, forward) => {
     calls += 1;
-    return calls % 3 === 0 ? await behind(world, unknown, call, answer) : await answer();
+    return calls % 3 === 0
+      ? await respondAsLaggingBackend(world, unknownHash, call, forward)
+      : await forward();
   };
 }
 
-async function behind(
+async function respondAsLaggingBackend(
   { anvil }: World,
-  unknown: string,
+  unknownHash: string,
   { method, params }: RpcCall,
-  answer: () => Promise<string>,
+  forward: () => Promise<string>,
 ): Promise<string> {
-  if (JSON.stringify(params).includes(unknown)) {
+  if (JSON.stringify(params).includes(unknownHash)) {
     const error = { code: -32_000, message: "header not found" };
     return JSON.stringify({ jsonrpc: "2.0", id: 1, error });
   }
-  if (method !== "eth_getBlockByNumber" || params[0] !== "latest") return await answer();
+  if (method !== "eth_getBlockByNumber" || params[0] !== "latest") return await forward();
   const newest = Number(await anvil.rpc<string>("eth_blockNumber"));
   const before = `0x${(newest - 1).toString(16)}`;
   const result = await anvil.rpc("eth_getBlockByNumber", [before, false]);
@@ -46,9 +48,9 @@ test("backends one block apart neither fail a read nor return an older block", a
       "latest",
       false,
     ]);
-    proxy.tamper(oneBehind(world, hash));
-    for (const look of [chain.read, chain.head]) {
-      const seen = await look();
+    proxy.tamper(withLaggingBackend(world, hash));
+    for (const read of [chain.read, chain.head]) {
+      const seen = await read();
       const { number } = "block" in seen ? seen.block : seen;
       expect(number).toBeGreaterThanOrEqual(before);
       before = number;

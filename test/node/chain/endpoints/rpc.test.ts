@@ -11,8 +11,8 @@ import { listenLocally } from "../../../support/servers.ts";
 
 const apiKey = "key-0123456789";
 
-/** An endpoint whose connections go to `serve`, which has only the socket. */
-async function endpointOf(serve: (socket: Socket) => void): Promise<Endpoint> {
+/** An endpoint whose connections are passed to `serve` as raw sockets. */
+async function startRawEndpoint(serve: (socket: Socket) => void): Promise<Endpoint> {
   const server = createServer((socket) => {
     socket.on("error", () => undefined);
     serve(socket);
@@ -27,7 +27,7 @@ const result = (value: unknown) => http(JSON.stringify({ jsonrpc: "2.0", id: 1, 
 
 test("an idle connection that the endpoint closed does not fail the call", async () => {
   let connections = 0;
-  const endpoint = await endpointOf((socket) => {
+  const endpoint = await startRawEndpoint((socket) => {
     connections += 1;
     let requests = 0;
     socket.on("data", () => {
@@ -42,15 +42,17 @@ test("an idle connection that the endpoint closed does not fail the call", async
 });
 
 test("an endpoint that closes every connection is unreachable", async () => {
-  const endpoint = await endpointOf((socket) => socket.on("data", () => socket.resetAndDestroy()));
+  const endpoint = await startRawEndpoint((socket) =>
+    socket.on("data", () => socket.resetAndDestroy()),
+  );
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(/eth_chainId: .*ECONNRESET/);
 });
 
 test("endpoints are called through the proxy that the environment names", async () => {
-  const asked: string[] = [];
+  const requestLines: string[] = [];
   const proxy = createServer((socket) => {
     socket.on("data", (data) => {
-      asked.push(data.toString().split("\r\n")[0] ?? "");
+      requestLines.push(data.toString().split("\r\n")[0] ?? "");
       socket.write(result("0x1"));
     });
   });
@@ -58,11 +60,11 @@ test("endpoints are called through the proxy that the environment names", async 
   onTestFinished(setGlobalProxyFromEnv({ http_proxy: `http://127.0.0.1:${port}` }));
   const endpoint = createRpcEndpoint("http://chain.invalid/v3", 0, patienceMs);
   expect(await endpoint.call("eth_chainId", [])).toBe("0x1");
-  expect(asked).toEqual(["POST http://chain.invalid/v3 HTTP/1.1"]);
+  expect(requestLines).toEqual(["POST http://chain.invalid/v3 HTTP/1.1"]);
 });
 
 test("a truncated response makes the endpoint unreachable", async () => {
-  const endpoint = await endpointOf((socket) => {
+  const endpoint = await startRawEndpoint((socket) => {
     socket.on("data", () => socket.end('HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\n{"result":1'));
   });
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(/eth_chainId: aborted/);
@@ -71,30 +73,32 @@ test("a truncated response makes the endpoint unreachable", async () => {
 test("a 101 Switching Protocols response fails the call at once", async () => {
   const upgrade =
     "HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: other\r\n\r\n";
-  const endpoint = await endpointOf((socket) => socket.on("data", () => socket.write(upgrade)));
+  const endpoint = await startRawEndpoint((socket) =>
+    socket.on("data", () => socket.write(upgrade)),
+  );
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow("without an HTTP response");
 });
 
 test("an endless response is cut off", async () => {
   const chunk = `100000\r\n${"a".repeat(0x100000)}\r\n`;
-  const endpoint = await endpointOf((socket) => {
-    const pour = () => {
+  const endpoint = await startRawEndpoint((socket) => {
+    const writeChunks = () => {
       while (socket.writable && socket.write(chunk));
     };
     socket.on("data", () => {
       socket.write("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n");
-      pour();
+      writeChunks();
     });
-    socket.on("drain", pour);
+    socket.on("drain", writeChunks);
   });
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow("exceeds 2097152 bytes");
 });
 
 test("a response with too many JSON values is not parsed", async () => {
   const [block, brackets] = [Array.from({ length: 20_000 }, () => `0x${"ab".repeat(32)}`), "[],"];
-  const answers = [result(block), http(`{"result":[${brackets.repeat(40_000)}0]}`)];
-  const endpoint = await endpointOf((socket) => {
-    socket.on("data", () => socket.write(answers.shift() ?? ""));
+  const responses = [result(block), http(`{"result":[${brackets.repeat(40_000)}0]}`)];
+  const endpoint = await startRawEndpoint((socket) => {
+    socket.on("data", () => socket.write(responses.shift() ?? ""));
   });
   expect(await endpoint.call("eth_getBlockByNumber", [])).toHaveLength(20_000);
   await expect(endpoint.call("eth_call", [])).rejects.toThrow("has more than 32768 values");
@@ -107,7 +111,7 @@ test("an RPC error keeps its code, message and revert data, even if the data is 
     { code: -32_601, message: "no such method" },
     { code: 7, message: "odd", data: 12 },
   ];
-  const endpoint = await endpointOf((socket) => {
+  const endpoint = await startRawEndpoint((socket) => {
     socket.on("data", () => socket.write(http(JSON.stringify({ error: errors[0] }))));
   });
 
@@ -120,7 +124,7 @@ test("an RPC error keeps its code, message and revert data, even if the data is 
 });
 
 test("error messages contain neither the credentials nor the path, which may hold a key", async () => {
-  const endpoint = await endpointOf((socket) => socket.destroy());
+  const endpoint = await startRawEndpoint((socket) => socket.destroy());
   const error: unknown = await endpoint.call("eth_chainId", []).catch((reason: unknown) => reason);
   expect(`${endpoint.name} ${String(error)} ${JSON.stringify(error)}`).not.toMatch(/secret|v3|key/);
   expect(endpoint.name).toMatch(/^rpc 1 \(127\.0\.0\.1:\d+\)$/);
@@ -131,16 +135,20 @@ test.each([
   ["a page", "404 Not Found", "<html><title>404</title>\n<p>no page", '"404 no page"'],
   ["JSON of its own", "429 Too Many", '{"message":"slow down"}', '"{"message":"slow down"}"'],
   ["nothing", "301 Moved", "", "nothing"],
-])("%s instead of JSON-RPC is reported with the HTTP status", async (_, status, body, told) => {
+])("%s instead of JSON-RPC is reported with the HTTP status", async (_, status, body, reported) => {
   const head = `HTTP/1.1 ${status}\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n`;
-  const endpoint = await endpointOf((socket) => socket.on("data", () => socket.end(head + body)));
-  const expected = `eth_chainId: status ${status.slice(0, 3)}, and no JSON-RPC: ${told}`;
+  const endpoint = await startRawEndpoint((socket) =>
+    socket.on("data", () => socket.end(head + body)),
+  );
+  const expected = `eth_chainId: status ${status.slice(0, 3)}, and no JSON-RPC: ${reported}`;
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(expected);
 });
 
 test("a response that repeats the URL or is very long is redacted and truncated in the error", async () => {
   const body = `no /v3/${apiKey} for user:secret ${"and so on ".repeat(1_000)}`;
-  const endpoint = await endpointOf((socket) => socket.on("data", () => socket.end(http(body))));
+  const endpoint = await startRawEndpoint((socket) =>
+    socket.on("data", () => socket.end(http(body))),
+  );
   const error: unknown = await endpoint.call("eth_chainId", []).catch((reason: unknown) => reason);
   expect(String(error)).toContain('status 200, and no JSON-RPC: "no /v3/… for …:… and so on');
   expect(String(error)).not.toMatch(/secret|0123/);
@@ -149,7 +157,7 @@ test("a response that repeats the URL or is very long is redacted and truncated 
 
 test("an API key that the endpoint repeats in its error is redacted", async () => {
   const message = `project ${apiKey} has had its share for today`;
-  const endpoint = await endpointOf((socket) =>
+  const endpoint = await startRawEndpoint((socket) =>
     socket.on("data", () => socket.write(http(JSON.stringify({ error: { code: 1, message } })))),
   );
   await expect(endpoint.call("eth_chainId", [])).rejects.toThrow(
@@ -159,14 +167,18 @@ test("an API key that the endpoint repeats in its error is redacted", async () =
 
 test("a list of any length can be read item by item, and the reader may stop early", async () => {
   const logs = Array.from({ length: 20_000 }, (_, at) => ({ data: "0x".padEnd(200, "0"), at }));
-  const endpoint = await endpointOf((socket) =>
+  const endpoint = await startRawEndpoint((socket) =>
     socket.on("data", () => socket.write(result(logs))),
   );
   await expect(endpoint.call("eth_getLogs", [])).rejects.toThrow("exceeds");
-  for (const wanted of [3, logs.length + 1]) {
-    const taken: unknown[] = [];
-    const answer = await endpoint.call("eth_getLogs", [], (item) => taken.push(item) < wanted);
-    expect(answer).toEqual([]);
-    expect(taken).toEqual(logs.slice(0, wanted));
+  for (const itemsMax of [3, logs.length + 1]) {
+    const received: unknown[] = [];
+    const response = await endpoint.call(
+      "eth_getLogs",
+      [],
+      (item) => received.push(item) < itemsMax,
+    );
+    expect(response).toEqual([]);
+    expect(received).toEqual(logs.slice(0, itemsMax));
   }
 });

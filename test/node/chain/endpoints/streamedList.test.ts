@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { takeItems } from "../../../../node/src/chain/endpoints/streamedList.ts";
 
-async function* piecesOf(text: string, length: number) {
+async function* splitIntoChunks(text: string, length: number) {
   for (let at = 0; at < text.length; at += length) yield text.slice(at, at + length);
 }
 
 /** @param wanted the maximum number of items */
-async function taken(text: string, { length = 7, wanted = Number.POSITIVE_INFINITY } = {}) {
+async function readItems(text: string, { length = 7, wanted = Number.POSITIVE_INFINITY } = {}) {
   const items: unknown[] = [];
-  const rest = await takeItems(piecesOf(text, length), (item) => items.push(item) < wanted);
+  const rest = await takeItems(splitIntoChunks(text, length), (item) => items.push(item) < wanted);
   return { items, rest };
 }
 
@@ -20,13 +20,13 @@ test.each([1, 7, 1_000])(
   async (length) => {
     for (const indent of [0, 2]) {
       const text = JSON.stringify({ jsonrpc: "2.0", id: 1, result: logs }, null, indent);
-      expect(await taken(text, { length })).toEqual({ items: logs, rest: empty });
+      expect(await readItems(text, { length })).toEqual({ items: logs, rest: empty });
       const [first] = logs;
-      expect(await taken(text, { length, wanted: 1 })).toEqual({ items: [first], rest: empty });
+      expect(await readItems(text, { length, wanted: 1 })).toEqual({ items: [first], rest: empty });
     }
     const text = JSON.stringify({ result: logs, id: 1 });
-    expect(await taken(text, { length })).toEqual({ items: logs, rest: empty });
-    expect(await taken(empty, { length })).toEqual({ items: [], rest: empty });
+    expect(await readItems(text, { length })).toEqual({ items: logs, rest: empty });
+    expect(await readItems(empty, { length })).toEqual({ items: [], rest: empty });
   },
 );
 
@@ -34,11 +34,13 @@ test("a response without a list is returned unchanged", async () => {
   const refusal = JSON.stringify({
     error: { code: -32_000, message: '"result":[{}] is too much' },
   });
-  expect(await taken(refusal)).toEqual({ items: [], rest: refusal });
+  expect(await readItems(refusal)).toEqual({ items: [], rest: refusal });
 });
 
 test("a response that is truncated or too expensive to parse is refused", async () => {
-  await expect(taken('{"result":[{"data":"0x"},')).rejects.toThrow("cut short");
-  await expect(taken(`{"result":[{"data":${"[".repeat(40_000)}}]}`)).rejects.toThrow("values");
-  await expect(taken(" ".repeat(40_000), { length: 1_000 })).rejects.toThrow("32768 characters");
+  await expect(readItems('{"result":[{"data":"0x"},')).rejects.toThrow("cut short");
+  await expect(readItems(`{"result":[{"data":${"[".repeat(40_000)}}]}`)).rejects.toThrow("values");
+  await expect(readItems(" ".repeat(40_000), { length: 1_000 })).rejects.toThrow(
+    "32768 characters",
+  );
 });

@@ -6,7 +6,7 @@ import { ClusterError } from "../../../../node/src/errors.ts";
 import { patience } from "../../../support/patience.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../support/rpcProxy.ts";
-import { bootKeyOf, startWorld, type World } from "../nodes.ts";
+import { startWorld, testBootKey, type World } from "../nodes.ts";
 
 const stops: (() => Promise<unknown>)[] = [];
 
@@ -15,7 +15,7 @@ afterEach(async () => {
 });
 
 /** One member, which reports that it has restarted: the contract accepts this call again and again. */
-async function worldOfOne(): Promise<World & { readonly proxy: RpcProxy }> {
+async function startSingleNodeWorld(): Promise<World & { readonly proxy: RpcProxy }> {
   const world = await startWorld({ nodes: 1, genesisSize: 1 });
   stops.push(() => world.stop());
   await world.register(0);
@@ -24,45 +24,45 @@ async function worldOfOne(): Promise<World & { readonly proxy: RpcProxy }> {
   return { ...world, proxy };
 }
 
-async function memberOf(
+async function openMember(
   world: World & { readonly proxy: RpcProxy },
   changes: Partial<ChainOptions> = {},
 ) {
   const chain = await world.chain(0, { rpcUrls: [world.proxy.url], ...changes });
   const announce = (at: number) =>
-    chain.announceBoot(bootKeyOf(0), `0x${at.toString(16).padStart(64, "0")}`);
+    chain.announceBoot(testBootKey(0), `0x${at.toString(16).padStart(64, "0")}`);
   return { chain, announce };
 }
 
-const codeOf = (sent: Promise<void>) =>
+const toOutcomeCode = (sent: Promise<void>) =>
   sent.then(
     () => "mined",
     (error: unknown) => (error instanceof ClusterError ? error.fault.code : error),
   );
 
-const lost: Tamper = async ({ method, params }, answer) =>
+const dropsTransactions: Tamper = async ({ method, params }, forward) =>
   method === "eth_sendRawTransaction"
     ? JSON.stringify({ jsonrpc: "2.0", id: 1, result: keccak256(params[0] as `0x${string}`) })
-    : await answer();
+    : await forward();
 
-const handedOver = ({ calls }: RpcProxy) =>
+const countSentTransactions = ({ calls }: RpcProxy) =>
   calls.filter(({ method }) => method === "eth_sendRawTransaction").length;
 
 test("transactions that an endpoint accepted and lost are sent again, and fill the nonce gap", async () => {
-  const world = await worldOfOne();
-  const { announce } = await memberOf(world);
-  world.proxy.tamper(lost);
+  const world = await startSingleNodeWorld();
+  const { announce } = await openMember(world);
+  world.proxy.tamper(dropsTransactions);
   const first = announce(1);
-  await expect.poll(() => handedOver(world.proxy), patience).toBe(1);
-  world.proxy.tamper((_, answer) => answer());
+  await expect.poll(() => countSentTransactions(world.proxy), patience).toBe(1);
+  world.proxy.tamper((_, forward) => forward());
   await Promise.all([first, announce(2)]);
 });
 
 test("an overdue transaction is replaced, with a bounded fee", async () => {
-  const world = await worldOfOne();
-  const { announce } = await memberOf(world, { minedTimeoutMs: 1 });
+  const world = await startSingleNodeWorld();
+  const { announce } = await openMember(world, { minedTimeoutMs: 1 });
   await world.anvil.rpc("evm_setAutomine", [false]);
-  for (let at = 0; at < 12; at += 1) await codeOf(announce(at));
+  for (let at = 0; at < 12; at += 1) await toOutcomeCode(announce(at));
   type Pool = {
     readonly pending: Record<string, Record<string, { readonly maxFeePerGas: string }>>;
   };
@@ -79,11 +79,11 @@ test("an overdue transaction is replaced, with a bounded fee", async () => {
 });
 
 test("a ninth transaction fails with chain.congested while eight are unmined", async () => {
-  const world = await worldOfOne();
-  const { chain, announce } = await memberOf(world);
+  const world = await startSingleNodeWorld();
+  const { chain, announce } = await openMember(world);
   await world.anvil.rpc("evm_setAutomine", [false]);
   const waiting = [1, 2, 3, 4, 5, 6, 7, 8].map(announce);
-  expect(await codeOf(announce(9))).toBe("chain.congested");
+  expect(await toOutcomeCode(announce(9))).toBe("chain.congested");
   expect(chain.funds.problem()).toMatch(/^8 transactions of this wallet wait for a block/);
   await world.anvil.rpc("evm_setAutomine", [true]);
   await world.anvil.rpc("evm_mine");
@@ -93,10 +93,10 @@ test("a ninth transaction fails with chain.congested while eight are unmined", a
 });
 
 test("no transaction may cost more than the fee cap, and higher prices are reported", async () => {
-  const world = await worldOfOne();
+  const world = await startSingleNodeWorld();
   const { log, lines } = recordingLog();
-  const { chain, announce } = await memberOf(world, { transactionCostMax: 10n ** 12n, log });
-  expect(await codeOf(announce(1))).toBe("chain.refused");
+  const { chain, announce } = await openMember(world, { transactionCostMax: 10n ** 12n, log });
+  expect(await toOutcomeCode(announce(1))).toBe("chain.refused");
   const ceiling =
     /announceBoot may cost \d+ gwei at present, but TRANSACTION_GWEI_MAX is 1000 gwei/;
   expect(chain.funds.problem()).toMatch(ceiling);
@@ -104,21 +104,21 @@ test("no transaction may cost more than the fee cap, and higher prices are repor
 });
 
 test("a low balance is reported while the wallet can still pay for some leader changes", async () => {
-  const world = await worldOfOne();
+  const world = await startSingleNodeWorld();
   const wallet = world.enclaves[0]?.wallet.address;
   const { log, lines } = recordingLog();
   const setBalance = (wei: bigint) =>
     world.anvil.rpc("anvil_setBalance", [wallet, `0x${wei.toString(16)}`]);
 
   await setBalance(2n * 10n ** 15n);
-  const { chain, announce } = await memberOf(world, { log });
+  const { chain, announce } = await openMember(world, { log });
   await chain.read();
   await expect.poll(chain.funds.balance, patience).toBe(0.002);
   expect(chain.funds.problem()).toMatch(/^the wallet 0x\w+ pays for [1-9] more changes of leader/);
   expect(lines.filter(({ sentence }) => sentence.includes("pays for"))).toHaveLength(1);
 
   await setBalance(0n);
-  expect(await codeOf(announce(1))).toBe("chain.refused");
+  expect(await toOutcomeCode(announce(1))).toBe("chain.refused");
   expect(chain.funds.problem()).toMatch(
     /takes the transaction announceBoot: .*insufficient funds/i,
   );

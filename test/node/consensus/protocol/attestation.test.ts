@@ -3,13 +3,13 @@ import { expect, test } from "vitest";
 import type { Input } from "../../../../node/src/consensus/input.ts";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, c, d } from "../boots.ts";
-import { bootOf, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
+import { findEffects, makeBoot, makeRoster, makeView, propose } from "../support.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
 
-const three = rosterOfBoots([a, b, c]);
-const view = viewOf(three, 1, a);
+const three = makeRoster([a, b, c]);
+const view = makeView(three, 1, a);
 
-/** Tells a replica all the boots that attestation refuses. */
+/** The input that lists all boots that attestation refuses. */
 const refusing = (...boots: readonly Boot[]): Input => ({
   kind: "attested",
   refused: boots.map(({ bootKey }) => bootKey),
@@ -17,11 +17,11 @@ const refusing = (...boots: readonly Boot[]): Input => ({
 
 /** The members whose removal this leader submits with a quorum's consent. */
 function removals(cluster: Cluster, by = a) {
-  return ofKind(cluster.effects(by), "submit-removal").map(({ member }) => member);
+  return findEffects(cluster.effects(by), "submit-removal").map(({ member }) => member);
 }
 
 test("2.4 an ack counts even if the leader's attestation refuses its boot", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.crash(c);
   cluster.take(a, refusing(b));
   cluster.take(a, propose(1));
@@ -30,7 +30,7 @@ test("2.4 an ack counts even if the leader's attestation refuses its boot", () =
 });
 
 test("2.4 a follower acknowledges entries even if its attestation refuses the leader's boot", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.crash(c);
   cluster.take(b, refusing(a));
   cluster.take(a, propose(1));
@@ -39,44 +39,44 @@ test("2.4 a follower acknowledges entries even if its attestation refuses the le
 });
 
 test("2.4 promises are sent and counted even between boots that attestation refuses", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.crash(c);
   cluster.take(a, refusing(b));
   cluster.take(b, refusing(a));
-  cluster.show(viewOf(three, 2, b));
+  cluster.show(makeView(three, 2, b));
   cluster.deliver();
   expect(cluster.replica(b).leadership).toMatchObject({ term: 2, stage: "active" });
 });
 
 test("2.4 the vote of a member whose boot is refused counts", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.crash(a);
   cluster.take(b, refusing(c));
   cluster.pass(1_200);
-  const [asked] = ofKind(cluster.effects(c), "sign-vote");
-  const { kind: _, ...signed } = asked ?? expect.unreachable("expected a vote of C's");
+  const [signRequest] = findEffects(cluster.effects(c), "sign-vote");
+  const { kind: _, ...signed } = signRequest ?? expect.unreachable("expected a vote of C's");
   const vote = { kind: "no-confidence", ...signed, signature: "0x00" } as const;
   cluster.take(b, { kind: "received", from: c, message: vote });
   expect(cluster.replica(b).suspicion.votes.get(c.member)?.message).toEqual(vote);
 });
 
 test("11.11 a member is not removed because of a refused boot that is no longer its valid one", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const disk = cluster.crash(c);
-  const again = bootOf(2, 2);
-  cluster.start(again, disk);
+  const restarted = makeBoot(2, 2);
+  cluster.start(restarted, disk);
   cluster.pass(500);
-  expect(cluster.replica(again).status).toBe("normal");
+  expect(cluster.replica(restarted).status).toBe("normal");
   for (const one of [a, b]) cluster.take(one, refusing(c));
   cluster.pass(3_000);
   expect(removals(cluster)).toEqual([]);
-  for (const one of [a, b]) cluster.take(one, refusing(again));
+  for (const one of [a, b]) cluster.take(one, refusing(restarted));
   cluster.pass(600);
   expect(removals(cluster)).toEqual([c.member]);
 });
 
 test("11.11 a boot that is no longer refused causes no removal", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   for (const one of [a, b]) cluster.take(one, refusing(c));
   for (const one of [a, b]) cluster.take(one, refusing());
   cluster.pass(3_000);
@@ -85,7 +85,7 @@ test("11.11 a boot that is no longer refused causes no removal", () => {
 
 test("11.9 a refused boot counts as unreachable, so no member that the quorum needs is removed", () => {
   const removedBy = (...refused: readonly Boot[]) => {
-    const cluster = serving([a, b, c, d]);
+    const cluster = createServingCluster([a, b, c, d]);
     for (const one of [a, b, c]) cluster.take(one, refusing(...refused));
     cluster.pass(800);
     return removals(cluster);
@@ -95,7 +95,7 @@ test("11.9 a refused boot counts as unreachable, so no member that the quorum ne
 });
 
 test("11.9 a leader that refuses the boots of its quorum has lost that quorum", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.pass(300);
   cluster.take(a, refusing(b, c));
   const lastMs = cluster.replica(a).leadership?.quorumAwakeMs;
@@ -105,11 +105,11 @@ test("11.9 a leader that refuses the boots of its quorum has lost that quorum", 
 
 test("11.9 a refused boot is never chosen as successor", () => {
   const successorNamedBy = (one: Boot, refused: readonly Boot[]) => {
-    const cluster = serving([a, b, c]);
+    const cluster = createServingCluster([a, b, c]);
     cluster.crash(a);
     cluster.take(one, refusing(...refused));
     cluster.pass(1_200);
-    return ofKind(cluster.effects(one), "sign-vote").map(({ successor }) => successor);
+    return findEffects(cluster.effects(one), "sign-vote").map(({ successor }) => successor);
   };
   expect(successorNamedBy(c, [])).toEqual([b.member]);
   expect(successorNamedBy(c, [b])).toEqual([c.member]);
@@ -117,55 +117,55 @@ test("11.9 a refused boot is never chosen as successor", () => {
 });
 
 test("11.9 a pending member is not admitted under a refused boot", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.start(d);
   cluster.take(d, { kind: "registered" });
   cluster.take(a, refusing(d));
   cluster.show({ ...view, pending: [{ slot: 3, id: d.member, bootKey: d.bootKey }] });
   cluster.pass(3_000);
-  expect(ofKind(cluster.effects(a), "admit")).toEqual([]);
+  expect(findEffects(cluster.effects(a), "admit")).toEqual([]);
   cluster.take(a, refusing());
   cluster.pass(200);
-  expect(ofKind(cluster.effects(a), "admit")).toMatchObject([{ member: d.member }]);
+  expect(findEffects(cluster.effects(a), "admit")).toMatchObject([{ member: d.member }]);
 });
 
 test("11.9 a cold start waits for a refused boot as for a silent one", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const disks = [a, b, c].map((one) => [one, cluster.crash(one)] as const);
-  const again = disks.map(([, disk], slot) => [bootOf(slot, 2), disk] as const);
-  for (const [one, disk] of again) cluster.start(one, disk);
-  const [a2, , c2] = again.map(([one]) => one) as [Boot, Boot, Boot];
+  const restarted = disks.map(([, disk], slot) => [makeBoot(slot, 2), disk] as const);
+  for (const [one, disk] of restarted) cluster.start(one, disk);
+  const [a2, , c2] = restarted.map(([one]) => one) as [Boot, Boot, Boot];
   cluster.take(a2, refusing(c2));
   cluster.show(view);
   cluster.pass(5_000);
-  expect(ofKind(cluster.effects(a2), "cold-start")).toEqual([]);
+  expect(findEffects(cluster.effects(a2), "cold-start")).toEqual([]);
   cluster.take(a2, refusing());
   cluster.pass(3_000);
-  const bootKeys = again.map(([{ bootKey }]) => bootKey);
-  expect(ofKind(cluster.effects(a2), "cold-start")[0]).toMatchObject({ bootKeys });
+  const bootKeys = restarted.map(([{ bootKey }]) => bootKey);
+  expect(findEffects(cluster.effects(a2), "cold-start")[0]).toMatchObject({ bootKeys });
 });
 
 test("11.10 a leader whose own boot is refused hands over to a member that is not refused", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.pass(300);
   cluster.take(a, refusing(a, b));
   cluster.pass(100);
-  expect(ofKind(cluster.effects(a), "hand-over")).toEqual([
+  expect(findEffects(cluster.effects(a), "hand-over")).toEqual([
     { kind: "hand-over", mandate: 1, successor: c.member },
   ]);
 });
 
 test("11.10 a leader that the others refuse is voted out, and its successor removes it", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.pass(300);
   // The others now refuse A's connections, so that nothing from A reaches them.
   cluster.cut(a);
   for (const one of [b, c]) cluster.take(one, refusing(a));
   cluster.pass(1_200);
   for (const one of [b, c]) {
-    expect(ofKind(cluster.effects(one), "sign-vote")).toMatchObject([{ successor: b.member }]);
+    expect(findEffects(cluster.effects(one), "sign-vote")).toMatchObject([{ successor: b.member }]);
   }
-  cluster.show(viewOf(three, 2, b), b, c);
+  cluster.show(makeView(three, 2, b), b, c);
   cluster.pass(1_000);
   expect(cluster.replica(b).leadership).toMatchObject({ term: 2, stage: "active" });
   expect(removals(cluster, b)).toEqual([a.member]);

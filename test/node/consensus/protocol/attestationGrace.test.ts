@@ -7,19 +7,19 @@ import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { a, b, c } from "../boots.ts";
 import {
-  appendOf,
-  bootOf,
   connect,
-  hear,
+  makeAppend,
+  makeBoot,
+  makeReport,
+  makeRoster,
+  makeView,
+  receive,
   registered,
-  reportOf,
-  rosterOfBoots,
-  takeAll,
+  stepAll,
   tick,
-  viewOf,
 } from "../support.ts";
 
-const view = viewOf(rosterOfBoots([a, b, c]), 1, a);
+const view = makeView(makeRoster([a, b, c]), 1, a);
 const attesting = (...boots: readonly Boot[]): Input => ({
   kind: "attesting",
   members: boots.map(({ member }) => member),
@@ -31,7 +31,7 @@ function firstActionMs(start: Replica, inputsAt: (ms: number) => readonly Input[
   for (let ms = 0; ms <= 2 * attestationGraceMs; ms += 100) {
     const ticked = step(replica, tick(ms));
     if (ticked.effects.some(({ kind }) => kind === "sign-vote" || kind === "hand-over")) return ms;
-    replica = takeAll(ticked.replica, inputsAt(ms)).replica;
+    replica = stepAll(ticked.replica, inputsAt(ms)).replica;
   }
   return null;
 }
@@ -69,19 +69,21 @@ test("8.15 the timeout restarts with the first channel to the leader's boot, and
 });
 
 test("8.15 a leader that has served gets no grace, even while its next boot is verified", () => {
-  const restart = [attesting(a, b), ...connect(bootOf(0, 2))];
-  expect(firstActionMs(follower, at({ 0: [hear(a, appendOf(view))], 500: restart }))).toBe(1_100);
+  const restart = [attesting(a, b), ...connect(makeBoot(0, 2))];
+  expect(firstActionMs(follower, at({ 0: [receive(a, makeAppend(view))], 500: restart }))).toBe(
+    1_100,
+  );
 });
 
 test("8.15 a leader does not hand over to the first member that it hears after a long wait", () => {
   const leader = registered(a, view, []);
-  const reports = (ms: number) => (ms >= 20_000 ? [hear(b, reportOf(1))] : []);
-  // The member never promises, so the leader gives way after the usual six suspicion times.
+  const reports = (ms: number) => (ms >= 20_000 ? [receive(b, makeReport(1))] : []);
+  // The member never promises, so the leader hands over after the usual six suspicion times.
   expect(firstActionMs(leader, reports)).toBe(26_000);
 });
 
 test("8.15 a leader does not hand over while it verifies a member whose promise it may need", () => {
   const leader = registered(a, view, [b]);
   const verifying = at({ 0: [attesting(c)], 20000: [attesting()] });
-  expect(firstActionMs(leader, (ms) => [...verifying(ms), hear(b, reportOf(1))])).toBe(26_000);
+  expect(firstActionMs(leader, (ms) => [...verifying(ms), receive(b, makeReport(1))])).toBe(26_000);
 });

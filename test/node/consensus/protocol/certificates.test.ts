@@ -6,61 +6,68 @@ import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { a, b, c, d } from "../boots.ts";
 import {
-  coldAfter,
   connect,
-  genesisOf,
-  hear,
-  messagesOf,
-  ofKind,
+  findEffects,
+  findMessages,
+  hashGenesis,
+  makeRoster,
+  makeView,
+  observeView,
+  receive,
   registered,
-  rosterOfBoots,
-  see,
-  takeAll,
+  stepAll,
   tick,
-  viewOf,
+  withColdStart,
 } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
 
-const view = viewOf(rosterOfBoots([a, b, c]), 1, a);
+const view = makeView(makeRoster([a, b, c]), 1, a);
 const checkpointAt = (index: number, changes: Partial<Checkpoint> = {}): Checkpoint => ({
-  beginning: genesisOf(view.roster),
+  beginning: hashGenesis(view.roster),
   index,
   logRoot: hash("1a".repeat(32)),
   stateHash: hash("5a".repeat(32)),
   ...changes,
 });
 const checkpoint = checkpointAt(7);
-const signatureOf = ({ member }: Boot) => `0x${member.slice(2, 4)}`;
+const fakeSignature = ({ member }: Boot) => `0x${member.slice(2, 4)}`;
 
-const vouch = (from: Boot, of: Checkpoint = checkpoint, wanting = false) =>
-  hear(from, {
+const receiveSignature = (from: Boot, of: Checkpoint = checkpoint, wanting = false) =>
+  receive(from, {
     kind: "checkpoint-signature",
     wanting,
     checkpoint: of,
-    signature: signatureOf(from),
+    signature: fakeSignature(from),
   });
-const own = (self: Boot, of: Checkpoint = checkpoint) => {
-  const signed = { checkpoint: of, signature: signatureOf(self) };
+const ownSignature = (self: Boot, of: Checkpoint = checkpoint) => {
+  const signed = { checkpoint: of, signature: fakeSignature(self) };
   return { kind: "checkpoint-signed", signed } as const;
 };
-const certificateOf = ({ certification }: Replica) => certification.certificate;
+const getCertificate = ({ certification }: Replica) => certification.certificate;
 const member = registered(b, view, [a, c]);
 
 test("12.7 the signatures of a quorum form the certificate, in slot order", () => {
-  const alone = takeAll(member, [own(b)]).replica;
-  expect(certificateOf(alone)).toBeNull();
-  expect(certificateOf(step(alone, vouch(a)).replica)).toEqual({
+  const alone = stepAll(member, [ownSignature(b)]).replica;
+  expect(getCertificate(alone)).toBeNull();
+  expect(getCertificate(step(alone, receiveSignature(a)).replica)).toEqual({
     checkpoint,
-    signatures: [a, b].map((one) => ({ member: one.member, signature: signatureOf(one) })),
+    signatures: [a, b].map((one) => ({ member: one.member, signature: fakeSignature(one) })),
   });
 });
 
 test("12.7 signatures for different checkpoints, from non-members or from revoked members do not add up", () => {
-  const revoking = step(member, see({ ...view, revoked: [c.member] })).replica;
-  const apart = [own(b), vouch(a, checkpointAt(8)), vouch(d), vouch(c)];
-  expect(certificateOf(takeAll(revoking, apart).replica)).toBeNull();
+  const revoking = step(member, observeView({ ...view, revoked: [c.member] })).replica;
+  const mismatched = [
+    ownSignature(b),
+    receiveSignature(a, checkpointAt(8)),
+    receiveSignature(d),
+    receiveSignature(c),
+  ];
+  expect(getCertificate(stepAll(revoking, mismatched).replica)).toBeNull();
   const otherState = checkpointAt(7, { stateHash: hash("5b".repeat(32)) });
-  expect(certificateOf(takeAll(member, [own(b), vouch(a, otherState)]).replica)).toBeNull();
+  expect(
+    getCertificate(stepAll(member, [ownSignature(b), receiveSignature(a, otherState)]).replica),
+  ).toBeNull();
 });
 
 test.each([
@@ -69,73 +76,87 @@ test.each([
 ])(
   "12.7 the other members get their certificate, whatever checkpoints one $who sends",
   ({ liar, kept }) => {
-    const far = Array.from({ length: 20 }, (_, at) => vouch(liar, checkpointAt(2 ** 47 + at)));
-    const flooded = takeAll(member, far).replica;
+    const far = Array.from({ length: 20 }, (_, at) =>
+      receiveSignature(liar, checkpointAt(2 ** 47 + at)),
+    );
+    const flooded = stepAll(member, far).replica;
     expect(flooded.certification.open).toHaveLength(kept);
-    expect(certificateOf(takeAll(flooded, [own(b), vouch(a)]).replica)).toMatchObject({
+    expect(
+      getCertificate(stepAll(flooded, [ownSignature(b), receiveSignature(a)]).replica),
+    ).toMatchObject({
       checkpoint,
     });
   },
 );
 
 test("12.7 a newer certificate replaces an older one, but not the reverse", () => {
-  const older = takeAll(member, [own(b), vouch(a)]).replica;
-  const newer = takeAll(older, [vouch(a, checkpointAt(9)), vouch(c, checkpointAt(9))]).replica;
-  expect(certificateOf(newer)?.checkpoint.index).toBe(9);
-  const late = takeAll(newer, [vouch(a, checkpointAt(8)), vouch(c, checkpointAt(8))]).replica;
-  expect(certificateOf(late)?.checkpoint.index).toBe(9);
+  const older = stepAll(member, [ownSignature(b), receiveSignature(a)]).replica;
+  const newer = stepAll(older, [
+    receiveSignature(a, checkpointAt(9)),
+    receiveSignature(c, checkpointAt(9)),
+  ]).replica;
+  expect(getCertificate(newer)?.checkpoint.index).toBe(9);
+  const late = stepAll(newer, [
+    receiveSignature(a, checkpointAt(8)),
+    receiveSignature(c, checkpointAt(8)),
+  ]).replica;
+  expect(getCertificate(late)?.checkpoint.index).toBe(9);
 });
 
 test("12.7 a member that lacks a certificate repeats its own signature", () => {
-  const alone = takeAll(member, [own(b)]).replica;
-  expect(messagesOf(step(alone, tick(999)).effects, "checkpoint-signature")).toEqual([]);
+  const alone = stepAll(member, [ownSignature(b)]).replica;
+  expect(findMessages(step(alone, tick(999)).effects, "checkpoint-signature")).toEqual([]);
   const again = step(alone, tick(1_000));
-  const said = {
+  const expectedMessage = {
     kind: "checkpoint-signature",
     wanting: true,
     checkpoint,
-    signature: signatureOf(b),
+    signature: fakeSignature(b),
   };
-  expect(messagesOf(again.effects, "checkpoint-signature", a)).toEqual([said]);
-  expect(messagesOf(again.effects, "checkpoint-signature", c)).toEqual([said]);
+  expect(findMessages(again.effects, "checkpoint-signature", a)).toEqual([expectedMessage]);
+  expect(findMessages(again.effects, "checkpoint-signature", c)).toEqual([expectedMessage]);
 
-  const certified = step(again.replica, vouch(c)).replica;
-  expect(messagesOf(step(certified, tick(5_000)).effects, "checkpoint-signature")).toEqual([]);
+  const certified = step(again.replica, receiveSignature(c)).replica;
+  expect(findMessages(step(certified, tick(5_000)).effects, "checkpoint-signature")).toEqual([]);
 });
 
 test("12.7 a member that has a certificate replies with its own signature", () => {
-  const certified = takeAll(member, [own(b), vouch(a)]).replica;
-  const asked = step(certified, vouch(c, checkpoint, true));
-  expect(messagesOf(asked.effects, "checkpoint-signature", c)).toEqual([
-    { kind: "checkpoint-signature", wanting: false, checkpoint, signature: signatureOf(b) },
+  const certified = stepAll(member, [ownSignature(b), receiveSignature(a)]).replica;
+  const result = step(certified, receiveSignature(c, checkpoint, true));
+  expect(findMessages(result.effects, "checkpoint-signature", c)).toEqual([
+    { kind: "checkpoint-signature", wanting: false, checkpoint, signature: fakeSignature(b) },
   ]);
-  expect(messagesOf(step(certified, vouch(c)).effects, "checkpoint-signature")).toEqual([]);
+  expect(
+    findMessages(step(certified, receiveSignature(c)).effects, "checkpoint-signature"),
+  ).toEqual([]);
 });
 
 test("12.7 a boot that becomes reachable is sent the newest signature", () => {
-  const alone = takeAll(member, [own(b)]).replica;
-  expect(messagesOf(takeAll(alone, connect(d)).effects, "checkpoint-signature", d)).toHaveLength(1);
+  const alone = stepAll(member, [ownSignature(b)]).replica;
+  expect(findMessages(stepAll(alone, connect(d)).effects, "checkpoint-signature", d)).toHaveLength(
+    1,
+  );
 });
 
 /** An active leader that has a certificate for index 7, and writes an anchor to the chain every `anchorEveryMs`. */
 function certified(anchorEveryMs: number | null): Cluster {
-  const cluster = serving([a, b, c], { anchorEveryMs });
-  cluster.take(a, own(a), vouch(b));
-  cluster.take(b, own(b), vouch(a));
+  const cluster = createServingCluster([a, b, c], { anchorEveryMs });
+  cluster.take(a, ownSignature(a), receiveSignature(b));
+  cluster.take(b, ownSignature(b), receiveSignature(a));
   return cluster;
 }
 const anchors = (cluster: Cluster, by: Boot) =>
-  ofKind(cluster.effects(by), "anchor").map((anchor) => anchor.checkpoint.index);
+  findEffects(cluster.effects(by), "anchor").map((anchor) => anchor.checkpoint.index);
 
 test("12.9 the leader anchors its newest certificate on the chain at intervals", () => {
   const cluster = certified(2_000);
   cluster.pass(1_900);
   expect(anchors(cluster, a)).toEqual([]);
   cluster.pass(100);
-  expect(ofKind(cluster.effects(a), "anchor")).toEqual([
+  expect(findEffects(cluster.effects(a), "anchor")).toEqual([
     { kind: "anchor", mandate: 1, ...cluster.replica(a).certification.certificate },
   ]);
-  cluster.take(a, own(a, checkpointAt(9)), vouch(b, checkpointAt(9)));
+  cluster.take(a, ownSignature(a, checkpointAt(9)), receiveSignature(b, checkpointAt(9)));
   cluster.pass(1_900);
   expect(anchors(cluster, a)).toEqual([7]);
   cluster.pass(100);
@@ -151,7 +172,7 @@ test("12.9 by default nothing is anchored", () => {
 
 test.each([
   { why: "is there already", change: { anchor: { ...checkpoint } } },
-  { why: "is of an earlier beginning", change: coldAfter(view, view.roster, 1) },
+  { why: "is of an earlier beginning", change: withColdStart(view, view.roster, 1) },
 ])("12.9 a certificate that $why is not anchored", ({ change }) => {
   const cluster = certified(2_000);
   cluster.show({ ...view, ...change }, a);
@@ -162,13 +183,13 @@ test.each([
 const forked = checkpointAt(7, { logRoot: hash("1b".repeat(32)) });
 const reports = (self: Boot, culprit: Boot, of: Checkpoint) => {
   const others = [a, b, c].filter((one) => one !== self);
-  const judge = registered(self, view, others);
-  const { effects } = takeAll(judge, [vouch(culprit), vouch(culprit, of)]);
-  return ofKind(effects, "report-equivocation");
+  const observer = registered(self, view, others);
+  const { effects } = stepAll(observer, [receiveSignature(culprit), receiveSignature(culprit, of)]);
+  return findEffects(effects, "report-equivocation");
 };
 
 test("12.10 the leader reports a member that signed two roots for one index", () => {
-  const signature = signatureOf(c);
+  const signature = fakeSignature(c);
   expect(reports(a, c, forked)).toEqual([
     {
       kind: "report-equivocation",
@@ -197,7 +218,7 @@ test.each([
 });
 
 test("12.10 two roots signed by different members are not evidence of equivocation", () => {
-  const judge = registered(a, view, [b, c]);
-  const { effects } = takeAll(judge, [vouch(c), vouch(b, forked)]);
-  expect(ofKind(effects, "report-equivocation")).toEqual([]);
+  const observer = registered(a, view, [b, c]);
+  const { effects } = stepAll(observer, [receiveSignature(c), receiveSignature(b, forked)]);
+  expect(findEffects(effects, "report-equivocation")).toEqual([]);
 });

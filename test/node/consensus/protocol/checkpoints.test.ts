@@ -4,106 +4,108 @@ import type { Checkpoint } from "../../../../node/src/consensus/checkpoints/chec
 import { hash } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, c } from "../boots.ts";
 import {
-  genesisOf,
-  hear,
-  messagesOf,
-  promiseOf,
+  findMessages,
+  hashGenesis,
+  makePromise,
+  makeRoster,
+  makeView,
   propose,
-  rosterOfBoots,
+  receive,
   treeHead,
-  viewOf,
 } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
 
-const roster = rosterOfBoots([a, b, c]);
+const roster = makeRoster([a, b, c]);
 const stateHash = hash("5e".repeat(32));
-const kindsOf = (cluster: Cluster) => cluster.replica(a).log.shared.map(({ body }) => body.kind);
-const marks = (cluster: Cluster) => kindsOf(cluster).filter((kind) => kind === "mark").length;
+const getEntryKinds = (cluster: Cluster) =>
+  cluster.replica(a).log.shared.map(({ body }) => body.kind);
+const countMarks = (cluster: Cluster) =>
+  getEntryKinds(cluster).filter((kind) => kind === "mark").length;
 const hashed = (index: number) => ({ kind: "state-hashed", index, stateHash }) as const;
 
 test("12.1 a mark is due after CHECKPOINT_EVERY entries", () => {
-  const cluster = serving([a, b, c], { checkpointEvery: 3 });
+  const cluster = createServingCluster([a, b, c], { checkpointEvery: 3 });
   cluster.take(a, propose(1));
   cluster.pass(300);
-  expect(marks(cluster)).toBe(0);
+  expect(countMarks(cluster)).toBe(0);
   cluster.take(a, propose(2));
   cluster.pass(100);
-  expect(kindsOf(cluster)).toEqual(["term-start", "command", "command", "mark"]);
+  expect(getEntryKinds(cluster)).toEqual(["term-start", "command", "command", "mark"]);
 });
 
 test("12.1 under load, marks are a quarter second apart", () => {
-  const cluster = serving([a, b, c], { checkpointEvery: 3 });
+  const cluster = createServingCluster([a, b, c], { checkpointEvery: 3 });
   const marksAt = [];
   for (let nowMs = 100; nowMs <= 2_000; nowMs += 100) {
-    const before = marks(cluster);
+    const before = countMarks(cluster);
     cluster.take(a, propose(1, 2, 3, 4, 5));
     cluster.pass(100);
-    cluster.take(a, hashed(markIn(cluster)));
-    if (marks(cluster) > before) marksAt.push(nowMs);
+    cluster.take(a, hashed(getLastMarkIndex(cluster)));
+    if (countMarks(cluster) > before) marksAt.push(nowMs);
   }
   expect(marksAt).toEqual([300, 600, 900, 1_200, 1_500, 1_800]);
 });
 
 test("12.1 a mark is due when CHECKPOINT_MS has passed since the first entry after the last", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.pass(5_000);
-  expect(marks(cluster)).toBe(1);
+  expect(countMarks(cluster)).toBe(1);
   cluster.take(a, hashed(2));
   cluster.pass(3_000);
   cluster.take(a, propose(1));
   cluster.pass(2_500);
   cluster.take(a, propose(2));
   cluster.pass(2_400);
-  expect(marks(cluster)).toBe(1);
+  expect(countMarks(cluster)).toBe(1);
   cluster.pass(100);
-  expect(marks(cluster)).toBe(2);
+  expect(countMarks(cluster)).toBe(2);
 });
 
 test("12.1 no mark is appended while there are no new entries", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.pass(5_000);
   cluster.take(a, hashed(2));
   cluster.pass(100);
-  const kinds = kindsOf(cluster);
+  const kinds = getEntryKinds(cluster);
   expect(kinds).toEqual(["term-start", "mark", "checkpoint"]);
   cluster.pass(20_000);
-  expect(kindsOf(cluster)).toEqual(kinds);
+  expect(getEntryKinds(cluster)).toEqual(kinds);
 });
 
 test("12.1 only the active leader appends marks", () => {
-  const cluster = serving([a, b, c], { checkpointEvery: 1 });
+  const cluster = createServingCluster([a, b, c], { checkpointEvery: 1 });
   cluster.cut(a);
   cluster.pass(500);
   expect(cluster.replica(b).log.last.index).toBe(1);
 });
 
 test("12.1 a leader whose term-start is not committed appends no mark", () => {
-  const second = viewOf(roster, 2, a);
-  const cluster = serving([a, b, c], { checkpointEvery: 1 });
+  const second = makeView(roster, 2, a);
+  const cluster = createServingCluster([a, b, c], { checkpointEvery: 1 });
   cluster.cut(b, c);
   cluster.show(second);
   const { last } = cluster.replica(b).log;
-  cluster.take(a, hear(b, promiseOf(second, { last, commitIndex: 1 })));
+  cluster.take(a, receive(b, makePromise(second, { last, commitIndex: 1 })));
   cluster.pass(500);
-  expect(kindsOf(cluster)).toEqual(["term-start", "term-start"]);
+  expect(getEntryKinds(cluster)).toEqual(["term-start", "term-start"]);
 });
 
 /** A cluster with a mark at index 3, which all members have applied. */
 function marked(): Cluster {
-  const cluster = serving([a, b, c], { checkpointEvery: 2 });
+  const cluster = createServingCluster([a, b, c], { checkpointEvery: 2 });
   cluster.take(a, propose(1));
   cluster.pass(300);
-  expect(kindsOf(cluster)).toEqual(["term-start", "command", "mark"]);
+  expect(getEntryKinds(cluster)).toEqual(["term-start", "command", "mark"]);
   cluster.forget();
   return cluster;
 }
 
-const checkpointIn = (cluster: Cluster): Checkpoint => {
+const getLastCheckpoint = (cluster: Cluster): Checkpoint => {
   const body = cluster.replica(a).log.shared.at(-1)?.body;
   if (body?.kind !== "checkpoint") throw new Error(`expected a checkpoint, got ${body?.kind}`);
   return body.checkpoint;
 };
-const markIn = (cluster: Cluster): number =>
+const getLastMarkIndex = (cluster: Cluster): number =>
   cluster.replica(a).log.shared.findLast(({ body }) => body.kind === "mark")?.index ?? 0;
 
 test("12.2 once the leader knows its state as of the mark, it appends the checkpoint", () => {
@@ -113,11 +115,11 @@ test("12.2 once the leader knows its state as of the mark, it appends the checkp
   cluster.take(b, hashed(3));
   cluster.take(a, hashed(2));
   cluster.pass(100);
-  expect(kindsOf(cluster)).toHaveLength(4);
+  expect(getEntryKinds(cluster)).toHaveLength(4);
   cluster.take(a, hashed(3));
   cluster.pass(100);
-  expect(checkpointIn(cluster)).toMatchObject({
-    beginning: genesisOf(roster),
+  expect(getLastCheckpoint(cluster)).toMatchObject({
+    beginning: hashGenesis(roster),
     index: 3,
     stateHash,
   });
@@ -126,7 +128,7 @@ test("12.2 once the leader knows its state as of the mark, it appends the checkp
 test("12.2 marks and checkpoints are sent together with the next commands", () => {
   const cluster = marked();
   const sentWith = (...payloads: readonly number[]) =>
-    messagesOf(cluster.take(a, propose(...payloads)), "append", b).map(({ entries }) =>
+    findMessages(cluster.take(a, propose(...payloads)), "append", b).map(({ entries }) =>
       entries.map(({ body }) => body.kind),
     );
   cluster.take(a, hashed(3));
@@ -149,7 +151,7 @@ test("12.2 a mark is covered by only one checkpoint", () => {
 test("12.2 a leader covers a mark of its predecessor", () => {
   const cluster = marked();
   cluster.take(b, hashed(3));
-  cluster.show(viewOf(roster, 2, b));
+  cluster.show(makeView(roster, 2, b));
   cluster.pass(200);
   const bodies = cluster.replica(b).log.shared.map(({ body }) => body);
   expect(bodies).toContainEqual(
@@ -160,16 +162,16 @@ test("12.2 a leader covers a mark of its predecessor", () => {
 test.each([2, 3, 5, 8])(
   "12.3 the log's root is the RFC 9162 tree head up to the mark, after %i entries",
   (every) => {
-    const cluster = serving([a, b, c], { checkpointEvery: every });
+    const cluster = createServingCluster([a, b, c], { checkpointEvery: every });
     for (const round of [1, 2]) {
       for (let byte = 1; byte <= every; byte += 1) cluster.take(a, propose(byte));
       cluster.pass(300);
-      const index = markIn(cluster);
-      expect(marks(cluster)).toBe(round);
+      const index = getLastMarkIndex(cluster);
+      expect(countMarks(cluster)).toBe(round);
       cluster.take(a, propose(9), hashed(index));
       cluster.pass(100);
       const hashes = cluster.replica(a).log.shared.map((entry) => entry.hash);
-      expect(checkpointIn(cluster)).toMatchObject({
+      expect(getLastCheckpoint(cluster)).toMatchObject({
         index,
         logRoot: treeHead(hashes.slice(0, index)),
       });

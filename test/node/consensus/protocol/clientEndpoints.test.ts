@@ -5,8 +5,8 @@ import type { Input } from "../../../../node/src/consensus/input.ts";
 import type { Boot, MemberId } from "../../../../node/src/consensus/state/ids.ts";
 import { isStable } from "../../../../node/src/runtime/calls/currentLeader.ts";
 import { a, b, c } from "../boots.ts";
-import { ofKind, propose, voteOf } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
+import { findEffects, makeVote, propose } from "../support.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
 
 const probed = (leader: Boot | null, ...reachable: readonly Boot[]): Input => ({
   kind: "endpoints-probed",
@@ -23,8 +23,8 @@ function run(cluster: Cluster): readonly Effect[] {
     cluster.take(a, propose(1));
     cluster.pass(100);
     for (const voter of [b, c]) {
-      for (const { successor, deadline } of ofKind(cluster.effects(voter), "sign-vote")) {
-        cluster.take(voter, { kind: "vote-signed", vote: voteOf(1, b, deadline, { successor }) });
+      for (const { successor, deadline } of findEffects(cluster.effects(voter), "sign-vote")) {
+        cluster.take(voter, { kind: "vote-signed", vote: makeVote(1, b, deadline, { successor }) });
       }
     }
     cluster.deliver();
@@ -34,7 +34,9 @@ function run(cluster: Cluster): readonly Effect[] {
 }
 
 function elected(effects: readonly Effect[]): readonly MemberId[] {
-  return [...new Set(ofKind(effects, "submit-no-confidence").map(({ successor }) => successor))];
+  return [
+    ...new Set(findEffects(effects, "submit-no-confidence").map(({ successor }) => successor)),
+  ];
 }
 
 test.each([
@@ -43,42 +45,42 @@ test.each([
   { name: "only its own member reaches the lower slot", byB: [b, c], byC: [c], successor: c },
   { name: "neither reaches its own endpoint", byB: [c], byC: [b], successor: c },
 ])("8.16 a majority elects a successor that it reaches: $name", ({ byB, byC, successor }) => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(b, probed(a, ...byB));
   cluster.take(c, probed(a, ...byC));
   expect(elected(run(cluster))).toEqual([successor.member]);
 });
 
 test("8.16 nobody votes if no other member's endpoint responds either", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   for (const voter of [b, c]) cluster.take(voter, probed(a));
-  expect(ofKind(run(cluster), "sign-vote")).toEqual([]);
+  expect(findEffects(run(cluster), "sign-vote")).toEqual([]);
 });
 
 test("8.16 members that each reach only themselves elect nobody", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   for (const voter of [b, c]) cluster.take(voter, probed(a, voter));
   expect(elected(run(cluster))).toEqual([]);
 });
 
 test("8.16 a minority sends nothing to the chain, and withdraws when the endpoint responds", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(b, probed(a, b, c));
   const effects = run(cluster);
-  expect(ofKind(effects, "note").map(({ event }) => event)).toEqual([
+  expect(findEffects(effects, "note").map(({ event }) => event)).toEqual([
     "leader-suspected",
     "no-confidence-signed",
   ]);
-  expect([elected(effects), ofKind(effects, "cast-vote")]).toEqual([[], []]);
+  expect([elected(effects), findEffects(effects, "cast-vote")]).toEqual([[], []]);
   expect(isStable(cluster.replica(b))).toBe(true);
 
   cluster.take(b, probed(null));
-  expect(ofKind(run(cluster), "note")).toMatchObject([{ event: "no-confidence-withdrawn" }]);
+  expect(findEffects(run(cluster), "note")).toMatchObject([{ event: "no-confidence-withdrawn" }]);
   expect(cluster.replica(c).suspicion.votes.size).toBe(0);
 });
 
 test("8.16 a probe result about a former leader does not count against the current one", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(b, probed(c, b));
-  expect(ofKind(run(cluster), "sign-vote")).toEqual([]);
+  expect(findEffects(run(cluster), "sign-vote")).toEqual([]);
 });

@@ -18,13 +18,13 @@ import { step } from "../../../../node/src/consensus/step.ts";
 import { a, b, c, d } from "../boots.ts";
 import {
   durable,
-  hear,
-  messagesOf,
-  nothing,
-  rosterOfBoots,
-  setupOf,
+  emptyDisk,
+  findMessages,
+  makeRoster,
+  makeSetup,
+  makeView,
+  receive,
   tick,
-  viewOf,
 } from "../support.ts";
 
 export type Cluster = {
@@ -41,13 +41,13 @@ export type Cluster = {
   /** Lets time pass for all, one heartbeat at a time, and delivers the messages. */
   pass(ms: number): void;
   cut(...boots: readonly Boot[]): void;
-  mend(...boots: readonly Boot[]): void;
+  heal(...boots: readonly Boot[]): void;
   /** From now on no write to this disk becomes durable, until the disk is released. */
   holdDisk(of: Boot): void;
   releaseDisk(of: Boot): void;
-  /** Ends the process, and returns what its disk kept. */
+  /** Stops the process, and returns the contents of its disk. */
   crash(one: Boot): PersistedState;
-  start(one: Boot, remembered?: PersistedState): void;
+  start(one: Boot, persisted?: PersistedState): void;
 };
 
 type Machine = {
@@ -60,13 +60,13 @@ type Machine = {
   readonly waiting: (Persist | Send)[];
 };
 
-type Letter = { readonly from: Boot; readonly to: Boot; readonly message: Message };
+type Envelope = { readonly from: Boot; readonly to: Boot; readonly message: Message };
 
 type World = {
   readonly changes: Partial<Setup>;
   readonly machines: Map<BootKey, Machine>;
   readonly running: Set<BootKey>;
-  readonly letters: Letter[];
+  readonly letters: Envelope[];
   readonly unreachable: Set<BootKey>;
   shown: ContractView | null;
   nowMs: number;
@@ -76,7 +76,7 @@ type World = {
 const deliveriesMax = 20_000;
 
 /** Registered processes that can all reach one another, but have not seen the contract yet. */
-export function setCluster(boots: readonly Boot[], changes: Partial<Setup> = {}): Cluster {
+export function createCluster(boots: readonly Boot[], changes: Partial<Setup> = {}): Cluster {
   const world: World = {
     changes,
     machines: new Map(),
@@ -86,11 +86,11 @@ export function setCluster(boots: readonly Boot[], changes: Partial<Setup> = {})
     shown: null,
     nowMs: 0,
   };
-  for (const one of boots) start(world, one, nothing);
+  for (const one of boots) start(world, one, emptyDisk);
   for (const one of boots) take(world, one, { kind: "registered" });
   return {
-    replica: (of) => machineOf(world, of).replica,
-    effects: (of) => machineOf(world, of).effects,
+    replica: (of) => getMachine(world, of).replica,
+    effects: (of) => getMachine(world, of).effects,
     forget: () => {
       for (const machine of world.machines.values()) machine.effects = [];
     },
@@ -101,52 +101,55 @@ export function setCluster(boots: readonly Boot[], changes: Partial<Setup> = {})
     cut: (...ends) => {
       for (const { bootKey } of ends) world.unreachable.add(bootKey);
     },
-    mend: (...ends) => {
+    heal: (...ends) => {
       for (const { bootKey } of ends) world.unreachable.delete(bootKey);
     },
     holdDisk: (of) => {
-      machineOf(world, of).held = true;
+      getMachine(world, of).held = true;
     },
     releaseDisk: (of) => {
-      machineOf(world, of).held = false;
-      sync(world, machineOf(world, of));
+      getMachine(world, of).held = false;
+      sync(world, getMachine(world, of));
     },
     crash: (one) => crash(world, one),
-    start: (one, remembered = nothing) => start(world, one, remembered),
+    start: (one, persisted = emptyDisk) => start(world, one, persisted),
   };
 }
 
 /** Term 1, led by the first of these members. Its term-start is committed everywhere. */
-export function serving(boots: readonly Boot[], changes: Partial<Setup> = {}): Cluster {
-  const cluster = setCluster(boots, changes);
-  cluster.show(viewOf(rosterOfBoots(boots), 1, boots[0] as Boot));
+export function createServingCluster(
+  boots: readonly Boot[],
+  changes: Partial<Setup> = {},
+): Cluster {
+  const cluster = createCluster(boots, changes);
+  cluster.show(makeView(makeRoster(boots), 1, boots[0] as Boot));
   cluster.deliver();
   cluster.forget();
   return cluster;
 }
 
 /** Three members led by A, and D, which registered later. The contract lists D once the test calls `show`. */
-export function withLearner(): Cluster {
-  const cluster = serving([a, b, c]);
+export function createClusterWithLearner(): Cluster {
+  const cluster = createServingCluster([a, b, c]);
   cluster.start(d);
   cluster.take(d, { kind: "registered" });
   return cluster;
 }
 
 /** These boots promise to the leader. All other messages between them are lost. */
-export function promiseByHand(cluster: Cluster, leader: Boot, ...by: readonly Boot[]): void {
+export function exchangePromises(cluster: Cluster, leader: Boot, ...by: readonly Boot[]): void {
   for (const one of by) {
     const { leadership } = cluster.replica(leader);
     if (leadership === null) throw new Error("expected a leader");
     const { term, mandate: of, roster } = leadership;
-    const asked = { kind: "prepare", term, mandate: of, rosterHash: roster.hash } as const;
-    const [promise] = messagesOf(cluster.take(one, hear(leader, asked)), "promise");
+    const prepare = { kind: "prepare", term, mandate: of, rosterHash: roster.hash } as const;
+    const [promise] = findMessages(cluster.take(one, receive(leader, prepare)), "promise");
     if (promise === undefined) throw new Error("expected a promise");
-    cluster.take(leader, hear(one, promise));
+    cluster.take(leader, receive(one, promise));
   }
 }
 
-function machineOf({ machines }: World, { bootKey }: Boot): Machine {
+function getMachine({ machines }: World, { bootKey }: Boot): Machine {
   const machine = machines.get(bootKey);
   if (machine === undefined) throw new Error(`expected boot ${bootKey} to have been started`);
   return machine;
@@ -157,20 +160,20 @@ function runningMachines({ machines, running }: World): readonly Machine[] {
 }
 
 function take(world: World, by: Boot, ...inputs: readonly Input[]): readonly Effect[] {
-  const machine = machineOf(world, by);
+  const machine = getMachine(world, by);
   const before = machine.effects.length;
   for (const input of inputs) {
     if (!world.running.has(by.bootKey)) break;
     const { replica, effects } = step(machine.replica, input);
     machine.replica = replica;
     machine.effects.push(...effects);
-    for (const effect of effects) carryOut(world, machine, effect);
+    for (const effect of effects) executeEffect(world, machine, effect);
     sync(world, machine);
   }
   return machine.effects.slice(before);
 }
 
-function carryOut(world: World, machine: Machine, effect: Effect): void {
+function executeEffect(world: World, machine: Machine, effect: Effect): void {
   if (effect.kind === "halt") world.running.delete(machine.self.bootKey);
   if (effect.kind === "persist") machine.waiting.push(effect);
   if (effect.kind === "sign-removal") {
@@ -179,11 +182,11 @@ function carryOut(world: World, machine: Machine, effect: Effect): void {
     take(world, machine.self, { kind: "removal-signed", removal });
   }
   if (effect.kind !== "send") return;
-  if (effect.after === "now") post(world, machine, effect);
+  if (effect.after === "now") enqueueMessage(world, machine, effect);
   else machine.waiting.push(effect);
 }
 
-function post({ letters }: World, { self }: Machine, { to, message }: Send): void {
+function enqueueMessage({ letters }: World, { self }: Machine, { to, message }: Send): void {
   letters.push({ from: self, to, message });
 }
 
@@ -193,14 +196,14 @@ function sync(world: World, machine: Machine): void {
   const write = waiting.findIndex(({ kind }) => kind === "persist");
   const done = waiting.splice(0, held && write >= 0 ? write : waiting.length);
   for (const effect of done) {
-    if (effect.kind === "send") post(world, machine, effect);
-    else machine.disk = effect.writes.reduce(written, machine.disk);
+    if (effect.kind === "send") enqueueMessage(world, machine, effect);
+    else machine.disk = effect.writes.reduce(applyWrite, machine.disk);
   }
   const wrote = done.some(({ kind }) => kind === "persist");
   if (wrote) take(world, machine.self, durable(machine.disk));
 }
 
-function written(disk: PersistedState, write: Write): PersistedState {
+function applyWrite(disk: PersistedState, write: Write): PersistedState {
   switch (write.kind) {
     case "promise":
       return { ...disk, promised: write.promised };
@@ -235,7 +238,7 @@ function deliver(world: World): void {
   const { letters, unreachable, running } = world;
   for (let count = 0; letters.length > 0; count += 1) {
     if (count > deliveriesMax) throw new Error(`expected rest after ${deliveriesMax} messages`);
-    const { from, to, message } = letters.shift() as Letter;
+    const { from, to, message } = letters.shift() as Envelope;
     const lost = unreachable.has(from.bootKey) || unreachable.has(to.bootKey);
     if (lost || !running.has(to.bootKey)) continue;
     take(world, to, { kind: "received", from, message });
@@ -252,13 +255,13 @@ function pass(world: World, ms: number): void {
   }
 }
 
-function start(world: World, one: Boot, remembered: PersistedState): void {
+function start(world: World, one: Boot, persisted: PersistedState): void {
   const others = runningMachines(world);
   world.machines.set(one.bootKey, {
     self: one,
-    replica: boot({ ...setupOf(one), ...world.changes }, remembered, world.nowMs),
+    replica: boot({ ...makeSetup(one), ...world.changes }, persisted, world.nowMs),
     effects: [],
-    disk: remembered,
+    disk: persisted,
     held: false,
     waiting: [],
   });
@@ -275,5 +278,5 @@ function crash(world: World, one: Boot): PersistedState {
   for (const { self } of runningMachines(world)) {
     take(world, self, { kind: "disconnected", boot: one });
   }
-  return machineOf(world, one).disk;
+  return getMachine(world, one).disk;
 }

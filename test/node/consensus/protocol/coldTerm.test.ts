@@ -15,75 +15,78 @@ import { step } from "../../../../node/src/consensus/step.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { a, a2, a3, b, b2, b3, c, c2 } from "../boots.ts";
 import {
-  ackOf,
-  appendOf,
-  bootOf,
-  chain,
-  coldAfter,
   command,
-  hear,
-  lastOf,
-  messagesOf,
-  ofKind,
-  prepareOf,
-  promiseOf,
+  findEffects,
+  findMessages,
+  lastPosition,
+  makeAck,
+  makeAppend,
+  makeBoot,
+  makeEntries,
+  makePrepare,
+  makePromise,
+  makeRoster,
+  makeView,
+  receive,
   restarted,
-  rosterOfBoots,
-  synced,
-  takeAll,
+  stepAll,
+  syncDisk,
   termStart,
-  viewOf,
+  withColdStart,
 } from "../support.ts";
-import { serving } from "./cluster.ts";
+import { createServingCluster } from "./cluster.ts";
 
-const roster = rosterOfBoots([a, b, c]);
-const log = chain([
+const roster = makeRoster([a, b, c]);
+const log = makeEntries([
   [1, termStart([a, b, c])],
   [1, command(1)],
   [1, command(2)],
 ]);
 const recovering = (entries: readonly Entry[] = []) =>
-  ({ status: "recovering", last: lastOf(entries) }) as const;
+  ({ status: "recovering", last: lastPosition(entries) }) as const;
 
-const named = rosterOfBoots([a2, b2, c2]);
-const cold = coldAfter(viewOf(roster, 4, a), named, 5);
+const named = makeRoster([a2, b2, c2]);
+const cold = withColdStart(makeView(roster, 4, a), named, 5);
 
 test("10.4 a recovering boot that the cold start names may promise", () => {
-  const { effects } = step(restarted(b2, { entries: log }, cold, [a2]), hear(a2, prepareOf(cold)));
-  expect(messagesOf(effects, "promise", a2)).toEqual([promiseOf(cold, recovering(log))]);
+  const { effects } = step(
+    restarted(b2, { entries: log }, cold, [a2]),
+    receive(a2, makePrepare(cold)),
+  );
+  expect(findMessages(effects, "promise", a2)).toEqual([makePromise(cold, recovering(log))]);
 });
 
 test("10.4 any boot of a member that only an earlier roster lists may promise", () => {
-  const without = { ...cold, roster: rosterOfBoots([a2, b2]) };
-  const { effects } = step(restarted(c2, {}, without, [a2]), hear(a2, prepareOf(without)));
-  expect(messagesOf(effects, "promise", a2)).toHaveLength(1);
+  const without = { ...cold, roster: makeRoster([a2, b2]) };
+  const { effects } = step(restarted(c2, {}, without, [a2]), receive(a2, makePrepare(without)));
+  expect(findMessages(effects, "promise", a2)).toHaveLength(1);
 });
 
 test("10.4 a boot that the cold start does not name may not promise for a named member", () => {
-  const fresh = step(restarted(b3, {}, cold, [a2]), hear(a2, prepareOf(cold)));
-  expect(messagesOf(fresh.effects, "refusal", a2)).toMatchObject([{ reason: "recovering" }]);
+  const fresh = step(restarted(b3, {}, cold, [a2]), receive(a2, makePrepare(cold)));
+  expect(findMessages(fresh.effects, "refusal", a2)).toMatchObject([{ reason: "recovering" }]);
 });
 
 test("10.4 recovering boots may not promise in a later mandate that is not a cold start", () => {
   const later = { ...cold, mandate: mandate(6) };
-  const { effects } = step(restarted(b2, {}, later, [a2]), hear(a2, prepareOf(later)));
-  expect(messagesOf(effects, "refusal", a2)).toMatchObject([{ reason: "recovering" }]);
+  const { effects } = step(restarted(b2, {}, later, [a2]), receive(a2, makePrepare(later)));
+  expect(findMessages(effects, "refusal", a2)).toMatchObject([{ reason: "recovering" }]);
 });
 
 /** The leader that a cold start names. Its own log lacks the last entry. */
 function gathering(changes: Partial<Setup> = {}, entries = log.slice(0, 2), view = cold): Replica {
-  return synced(restarted(a2, { entries }, view, [b2, c2], changes)).replica;
+  return syncDisk(restarted(a2, { entries }, view, [b2, c2], changes)).replica;
 }
 
 const promiseWith = (entries: readonly Entry[], view = cold) =>
-  promiseOf(view, recovering(entries));
+  makePromise(view, recovering(entries));
 
 test("10.5 a cold start needs promises from all members, and adopts the greatest log", () => {
-  const two = step(gathering(), hear(b2, promiseWith(log.slice(0, 1)))).replica;
+  const two = step(gathering(), receive(b2, promiseWith(log.slice(0, 1)))).replica;
   expect(two.leadership?.stage).toBe("gathering");
-  const three = takeAll(two, [
-    hear(c2, promiseWith(log)),
-    hear(c2, { kind: "fetched", term: term(5), after: lastOf([]), entries: log }),
+  const three = stepAll(two, [
+    receive(c2, promiseWith(log)),
+    receive(c2, { kind: "fetched", term: term(5), after: lastPosition([]), entries: log }),
   ]).replica;
   expect(three.leadership?.stage).toBe("starting");
   expect(three.log.shared.slice(0, 3)).toEqual(log);
@@ -94,43 +97,46 @@ test("10.5 a cold start needs promises from all members, and adopts the greatest
 test("10.5 a cold start of a majority needs a quorum's promises", () => {
   const own = gathering({ coldStart: "majority" });
   expect(own.leadership?.stage).toBe("gathering");
-  const two = step(own, hear(b2, promiseWith(log.slice(0, 1)))).replica;
+  const two = step(own, receive(b2, promiseWith(log.slice(0, 1)))).replica;
   expect(two.leadership?.stage).toBe("starting");
 });
 
 test("10.5 promises of boots that a cold start does not name do not count", () => {
   const own = gathering({ coldStart: "majority" });
-  const other = step(own, hear(b, promiseOf(cold, { last: lastOf(log.slice(0, 1)) }))).replica;
+  const other = step(
+    own,
+    receive(b, makePromise(cold, { last: lastPosition(log.slice(0, 1)) })),
+  ).replica;
   expect(other.leadership?.stage).toBe("gathering");
 });
 
 /** C's removal is in the log, but not known to be committed. */
-const leaving = chain([
+const leaving = makeEntries([
   [1, termStart([a, b, c])],
   [2, termStart([a, b])],
 ]);
 const smaller: ContractView = {
-  ...coldAfter(viewOf(roster, 4, a), [a2, b2], 5),
+  ...withColdStart(makeView(roster, 4, a), [a2, b2], 5),
 };
 
 test("10.5 a cold start needs all members of an earlier roster that is still needed, with any boot", () => {
   const own = gathering({}, leaving, smaller);
-  const both = step(own, hear(b2, promiseWith(leaving, smaller))).replica;
+  const both = step(own, receive(b2, promiseWith(leaving, smaller))).replica;
   expect(both.leadership?.stage).toBe("gathering");
-  const all = step(both, hear(c2, promiseWith(leaving.slice(0, 1), smaller))).replica;
+  const all = step(both, receive(c2, promiseWith(leaving.slice(0, 1), smaller))).replica;
   expect(all.leadership?.stage).toBe("starting");
 });
 
 test("10.6 a cold term-start is committed once all members hold it", () => {
-  const started = takeAll(gathering({}, log), [
-    hear(b2, promiseWith(log)),
-    hear(c2, promiseWith(log)),
+  const started = stepAll(gathering({}, log), [
+    receive(b2, promiseWith(log)),
+    receive(c2, promiseWith(log)),
   ]).replica;
-  const leader = synced(started).replica;
-  const ack = ackOf(5, leader.log.last, { status: "recovering" });
-  const two = step(leader, hear(b2, ack)).replica;
+  const leader = syncDisk(started).replica;
+  const ack = makeAck(5, leader.log.last, { status: "recovering" });
+  const two = step(leader, receive(b2, ack)).replica;
   expect(two.commitIndex).toBe(0);
-  const three = step(two, hear(c2, ack)).replica;
+  const three = step(two, receive(c2, ack)).replica;
   expect(three).toMatchObject({
     commitIndex: 4,
     status: "normal",
@@ -139,32 +145,32 @@ test("10.6 a cold term-start is committed once all members hold it", () => {
 });
 
 test("10.6 a cold term-start of a majority is committed once a quorum holds it", () => {
-  const started = step(gathering({ coldStart: "majority" }, log), hear(b2, promiseWith(log)));
-  const leader = synced(started.replica).replica;
+  const started = step(gathering({ coldStart: "majority" }, log), receive(b2, promiseWith(log)));
+  const leader = syncDisk(started.replica).replica;
   expect(leader.commitIndex).toBe(0);
-  const ack = ackOf(5, leader.log.last, { status: "recovering" });
-  expect(step(leader, hear(b2, ack)).replica.commitIndex).toBe(4);
+  const ack = makeAck(5, leader.log.last, { status: "recovering" });
+  expect(step(leader, receive(b2, ack)).replica.commitIndex).toBe(4);
 });
 
 test("10.6 a cold term-start must also reach all members of an earlier roster that is still needed", () => {
-  const started = takeAll(gathering({}, leaving, smaller), [
-    hear(b2, promiseWith(leaving, smaller)),
-    hear(c2, promiseWith(leaving, smaller)),
+  const started = stepAll(gathering({}, leaving, smaller), [
+    receive(b2, promiseWith(leaving, smaller)),
+    receive(c2, promiseWith(leaving, smaller)),
   ]).replica;
-  const leader = synced(started).replica;
-  const ack = ackOf(5, leader.log.last, { status: "recovering" });
-  const both = step(leader, hear(b2, ack)).replica;
+  const leader = syncDisk(started).replica;
+  const ack = makeAck(5, leader.log.last, { status: "recovering" });
+  const both = step(leader, receive(b2, ack)).replica;
   expect(both.commitIndex).toBe(0);
-  expect(step(both, hear(c2, ack)).replica.commitIndex).toBe(3);
+  expect(step(both, receive(c2, ack)).replica.commitIndex).toBe(3);
 });
 
 /** The cold start after `restartedCluster`, whose leader has taken term 2 in mandate 1. */
-const second = coldAfter(viewOf(roster, 1, a), named, 2);
+const second = withColdStart(makeView(roster, 1, a), named, 2);
 const third = { term: term(3), status: "recovering" } as const;
 
 /** All three members have restarted on their disks. */
 function restartedCluster() {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const disks = [a, b, c].map((one) => cluster.crash(one));
   for (const [at, one] of [a2, b2, c2].entries()) cluster.start(one, disks[at]);
   return cluster;
@@ -185,12 +191,12 @@ test("10.7 a boot that holds the cold term-start is not normal before it is comm
   const cluster = restartedCluster();
   cluster.show(second);
   const { last } = cluster.replica(a2).log;
-  const promise = promiseOf(second, { ...third, last });
-  cluster.take(a2, hear(b2, promise), hear(c2, promise));
+  const promise = makePromise(second, { ...third, last });
+  cluster.take(a2, receive(b2, promise), receive(c2, promise));
   cluster.cut(c2);
   cluster.pass(300);
   expect(cluster.replica(b2)).toMatchObject({ status: "recovering", log: { last: { term: 3 } } });
-  cluster.mend(c2);
+  cluster.heal(c2);
   cluster.pass(300);
   expect(cluster.replica(b2).status).toBe("normal");
 });
@@ -200,21 +206,26 @@ test("10.7 a boot is not normal just because the entry that named its previous b
   if (first === undefined) throw new Error("expected an entry");
   const membership = closedMembership(membershipAfter(noMembership, [first]));
   const tree = extend(emptyFrontier, [first.hash], sha256Tree);
-  const snapshot = { at: lastOf([first]), membership, tree, state: new Uint8Array() };
-  const start = chain([[5, termStart(named, { cold: true })]], lastOf([first]));
-  const word = (commitIndex: number) =>
-    appendOf(cold, { previous: lastOf([first]), entries: start, commitIndex, active: false });
+  const snapshot = { at: lastPosition([first]), membership, tree, state: new Uint8Array() };
+  const start = makeEntries([[5, termStart(named, { cold: true })]], lastPosition([first]));
+  const createAppend = (commitIndex: number) =>
+    makeAppend(cold, {
+      previous: lastPosition([first]),
+      entries: start,
+      commitIndex,
+      active: false,
+    });
   const again = restarted(b2, { snapshot }, cold, [a2]);
-  const statuses = [1, 2].map((at) => step(again, hear(a2, word(at))).replica.status);
+  const statuses = [1, 2].map((at) => step(again, receive(a2, createAppend(at))).replica.status);
   expect(statuses).toEqual(["recovering", "normal"]);
 });
 
 test("10.7 the next leader requests a new cold start after one has failed midway", () => {
   const cluster = restartedCluster();
   cluster.show(second);
-  const gatheredBy = () => cluster.replica(a2).leadership;
-  for (const one of [b2, c2]) cluster.take(a2, hear(one, promiseOf(second, third)));
-  expect(gatheredBy()?.stage).toBe("starting");
+  const getLeadership = () => cluster.replica(a2).leadership;
+  for (const one of [b2, c2]) cluster.take(a2, receive(one, makePromise(second, third)));
+  expect(getLeadership()?.stage).toBe("starting");
   const disk = cluster.crash(a2);
   cluster.deliver();
   cluster.start(a3, disk);
@@ -222,7 +233,7 @@ test("10.7 the next leader requests a new cold start after one has failed midway
   const next = { ...second, mandate: mandate(3), leader: b.member };
   cluster.show(next);
   cluster.pass(1_000);
-  expect(ofKind(cluster.effects(b2), "cold-start")).toMatchObject([
+  expect(findEffects(cluster.effects(b2), "cold-start")).toMatchObject([
     { kind: "cold-start", mandate: 3, bootKeys: [a3, b2, c2].map(({ bootKey }) => bootKey) },
   ]);
 });
@@ -233,14 +244,14 @@ test("10.10 a named boot's terms are cold until it knows the cold term-start to 
     const inTerm = cluster.replica(a2).leadership?.term ?? term(0);
     const reason = "higher-term-promised";
     const refusal = { kind: "refusal", term: inTerm, reason, promisedTerm: term(promisedTerm) };
-    cluster.take(a2, hear(b2, refusal as Refusal));
+    cluster.take(a2, receive(b2, refusal as Refusal));
   };
   cluster.cut(c2);
   cluster.show(second);
   refuse(7);
   cluster.pass(200);
   expect(cluster.replica(a2).leadership).toMatchObject({ term: 8, cold: true });
-  cluster.mend(c2);
+  cluster.heal(c2);
   cluster.pass(500);
   expect(cluster.replica(a2)).toMatchObject({ status: "normal", leadership: { cold: true } });
   refuse(20);
@@ -249,5 +260,7 @@ test("10.10 a named boot's terms are cold until it knows the cold term-start to 
 });
 
 test("10.10 the terms of a boot that the cold start does not name are not cold", () => {
-  expect(restarted(bootOf(0, 3), { entries: log }, cold).leadership).toMatchObject({ cold: false });
+  expect(restarted(makeBoot(0, 3), { entries: log }, cold).leadership).toMatchObject({
+    cold: false,
+  });
 });

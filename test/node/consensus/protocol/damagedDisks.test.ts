@@ -4,11 +4,11 @@ import { findBlockingDisks } from "../../../../node/src/consensus/leadership/dam
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import type { PersistedState, Setup } from "../../../../node/src/consensus/state/replica.ts";
 import { a, a2, a3, b, b2, c, c2 } from "../boots.ts";
-import { coldAfter, nothing, propose, rosterOfBoots, viewOf } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
-import { govern, governUntilServing } from "./governed.ts";
+import { emptyDisk, makeRoster, makeView, propose, withColdStart } from "../support.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
+import { runUntilServing, runWithContract } from "./governed.ts";
 
-const view = viewOf(rosterOfBoots([a, b, c]), 1, a);
+const view = makeView(makeRoster([a, b, c]), 1, a);
 const [idOfA, idOfB] = ["a".repeat(16), "b".repeat(16)];
 
 function damaged(disk: PersistedState, id: string, isAccepted = false): PersistedState {
@@ -17,18 +17,20 @@ function damaged(disk: PersistedState, id: string, isAccepted = false): Persiste
 
 /** A and B commit a write without C. Then the power fails. */
 function afterOutage(changes: Partial<Setup> = {}) {
-  const cluster = serving([a, b, c], changes);
+  const cluster = createServingCluster([a, b, c], changes);
   cluster.cut(c);
   cluster.take(a, propose(42));
   cluster.pass(200);
   const written = cluster.replica(a).log.last.hash;
-  const [ofA = nothing, ofB = nothing, ofC = nothing] = [a, b, c].map((one) => cluster.crash(one));
+  const [ofA = emptyDisk, ofB = emptyDisk, ofC = emptyDisk] = [a, b, c].map((one) =>
+    cluster.crash(one),
+  );
   return { cluster, written, ofA, ofB, ofC };
 }
 
-const hashesAt = (cluster: Cluster, one: Boot) =>
+const getLogHashes = (cluster: Cluster, one: Boot) =>
   cluster.replica(one).log.shared.map(({ hash }) => hash);
-const blockingIdsAt = (cluster: Cluster, one: Boot) =>
+const getBlockingIds = (cluster: Cluster, one: Boot) =>
   findBlockingDisks(cluster.replica(one)).map(({ damageId }) => damageId);
 
 test("10.11 no cold start is requested while a quorum has damaged disks, and every member reports why", () => {
@@ -37,13 +39,13 @@ test("10.11 no cold start is requested while a quorum has damaged disks, and eve
   cluster.start(b2, damaged(ofB, idOfB));
   cluster.start(c2, ofC);
 
-  expect(govern(cluster, view, 30_000, () => [a2, b2, c2]).coldMandate).toBe(0);
-  for (const one of [a2, b2, c2]) expect(blockingIdsAt(cluster, one)).toEqual([idOfA, idOfB]);
+  expect(runWithContract(cluster, view, 30_000, () => [a2, b2, c2]).coldMandate).toBe(0);
+  for (const one of [a2, b2, c2]) expect(getBlockingIds(cluster, one)).toEqual([idOfA, idOfB]);
 });
 
 test("10.11 a cold start that was already requested adopts no log while a quorum has damaged disks", () => {
   const { cluster, ofA, ofB, ofC } = afterOutage();
-  cluster.show(coldAfter(view, [a2, b2, c2], 2));
+  cluster.show(withColdStart(view, [a2, b2, c2], 2));
   cluster.start(a2, damaged(ofA, idOfA));
   cluster.start(b2, damaged(ofB, idOfB));
   cluster.start(c2, ofC);
@@ -61,9 +63,9 @@ test("10.11 one damaged disk of three delays nothing and loses nothing", () => {
   cluster.start(b2, ofB);
   cluster.start(c2, ofC);
 
-  expect(governUntilServing(cluster, view, [a2, b2, c2], 10_000)).toBeDefined();
+  expect(runUntilServing(cluster, view, [a2, b2, c2], 10_000)).toBeDefined();
   cluster.pass(200);
-  expect(hashesAt(cluster, a2)).toContain(written);
+  expect(getLogHashes(cluster, a2)).toContain(written);
   expect(cluster.crash(a2).damage).toBeUndefined();
 });
 
@@ -71,29 +73,29 @@ test("10.11 with COLD_START=majority, a damaged disk and a silent member wait fo
   const { cluster, written, ofA, ofB, ofC } = afterOutage({ coldStart: "majority" });
   cluster.start(a2, damaged(ofA, idOfA));
   cluster.start(c2, ofC);
-  const later = govern(cluster, view, 30_000, () => [a2, c2]);
+  const later = runWithContract(cluster, view, 30_000, () => [a2, c2]);
   expect(later.coldMandate).toBe(0);
-  expect(blockingIdsAt(cluster, c2)).toEqual([idOfA]);
+  expect(getBlockingIds(cluster, c2)).toEqual([idOfA]);
 
   cluster.start(b2, ofB);
-  expect(governUntilServing(cluster, later, [a2, b2, c2])).toBeDefined();
+  expect(runUntilServing(cluster, later, [a2, b2, c2])).toBeDefined();
   cluster.pass(200);
-  expect(hashesAt(cluster, c2)).toContain(written);
+  expect(getLogHashes(cluster, c2)).toContain(written);
 });
 
 test("10.11 a cluster of one waits until an operator accepts the loss", () => {
-  const cluster = serving([a]);
-  const alone = viewOf(rosterOfBoots([a]), 1, a);
+  const cluster = createServingCluster([a]);
+  const alone = makeView(makeRoster([a]), 1, a);
   cluster.start(a2, damaged(cluster.crash(a), idOfA));
-  expect(governUntilServing(cluster, alone, [a2], 30_000)).toBeUndefined();
+  expect(runUntilServing(cluster, alone, [a2], 30_000)).toBeUndefined();
 
   cluster.start(a3, damaged(cluster.crash(a2), idOfA, true));
-  expect(governUntilServing(cluster, alone, [a3])).toBe(a3);
+  expect(runUntilServing(cluster, alone, [a3])).toBe(a3);
   expect(cluster.crash(a3).damage).toBeUndefined();
 });
 
 test("3.10 a member with a damaged disk rejoins by itself, and keeps its mark until then", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.cut(c);
   cluster.start(b2, damaged(cluster.crash(b), idOfB));
   cluster.pass(500);
@@ -101,7 +103,7 @@ test("3.10 a member with a damaged disk rejoins by itself, and keeps its mark un
   expect(cluster.replica(b2).log.last).toEqual(cluster.replica(a).log.last);
   expect(cluster.replica(b2).damage).not.toBeNull();
 
-  cluster.mend(c);
+  cluster.heal(c);
   cluster.pass(500);
   expect(cluster.replica(b2).status).toBe("normal");
   expect(cluster.crash(b2).damage).toBeUndefined();

@@ -2,17 +2,25 @@
 import { expect, test } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { a, a2, b, b2, b3, c } from "../boots.ts";
-import { coldAfter, hear, nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
-import { serving } from "./cluster.ts";
-import { govern } from "./governed.ts";
+import {
+  emptyDisk,
+  findEffects,
+  makeRoster,
+  makeView,
+  propose,
+  receive,
+  withColdStart,
+} from "../support.ts";
+import { createServingCluster } from "./cluster.ts";
+import { runWithContract } from "./governed.ts";
 
-const roster = rosterOfBoots([a, b, c]);
+const roster = makeRoster([a, b, c]);
 
 test("3.9 a boot whose disk holds a later term accepts nothing from an earlier term", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   // B leads, and commits a write with C. A has not heard of it.
   cluster.cut(a);
-  cluster.show(viewOf(roster, 2, b), b, c);
+  cluster.show(makeView(roster, 2, b), b, c);
   cluster.deliver();
   cluster.take(b, propose(42));
   cluster.pass(300);
@@ -20,15 +28,15 @@ test("3.9 a boot whose disk holds a later term accepts nothing from an earlier t
   expect(cluster.replica(c).commitIndex).toBe(last.index);
   // B promises a later term to C, and hears nothing more of it.
   cluster.cut(c);
-  cluster.show(viewOf(roster, 3, c), b);
-  const asked = { term: term(3), mandate: mandate(3), rosterHash: roster.hash };
-  cluster.take(b, hear(c, { kind: "prepare", ...asked }));
+  cluster.show(makeView(roster, 3, c), b);
+  const request = { term: term(3), mandate: mandate(3), rosterHash: roster.hash };
+  cluster.take(b, receive(c, { kind: "prepare", ...request }));
   expect(cluster.replica(b).promised?.term).toBe(3);
 
   // B restarts. Its endpoint still shows mandate 1, whose leader can reach B.
   const disk = cluster.crash(b);
-  cluster.show(viewOf(roster, 1, a), a);
-  cluster.mend(a);
+  cluster.show(makeView(roster, 1, a), a);
+  cluster.heal(a);
   cluster.start(b2, disk);
   cluster.take(a, propose(7));
   cluster.pass(2_000);
@@ -37,20 +45,20 @@ test("3.9 a boot whose disk holds a later term accepts nothing from an earlier t
 });
 
 test("3.9 a write acknowledged while a cold start gathers promises survives it", () => {
-  const before = viewOf(roster, 1, a);
-  const cluster = serving([a, b, c]);
+  const before = makeView(roster, 1, a);
+  const cluster = createServingCluster([a, b, c]);
 
   // B crashes and restarts. A's host starts a second copy of A, and lets only that one be reached.
   cluster.cut(a);
   const diskOfB = cluster.crash(b);
   cluster.start(b2, diskOfB);
-  cluster.start(a2, nothing);
+  cluster.start(a2, emptyDisk);
   cluster.pass(2_500);
-  const [asked] = ofKind(cluster.effects(a2), "cold-start");
-  expect(asked?.bootKeys).toEqual([a2, b2, c].map(({ bootKey }) => bootKey));
+  const [request] = findEffects(cluster.effects(a2), "cold-start");
+  expect(request?.bootKeys).toEqual([a2, b2, c].map(({ bootKey }) => bootKey));
 
   // The contract begins the cold start. B promises. C is cut off for a while.
-  const cold = coldAfter(before, [a2, b2, c], 2);
+  const cold = withColdStart(before, [a2, b2, c], 2);
   cluster.cut(c);
   cluster.show(cold, a2, b2);
   cluster.deliver();
@@ -58,27 +66,27 @@ test("3.9 a write acknowledged while a cold start gathers promises survives it",
 
   // B crashes again, and its endpoint lags. A's first copy can be reached again, and tries to commit a write.
   cluster.show(before, a);
-  const promising = cluster.crash(b2);
+  const diskWithPromise = cluster.crash(b2);
   cluster.cut(a2);
-  cluster.mend(a, c);
-  cluster.start(b3, promising);
+  cluster.heal(a, c);
+  cluster.start(b3, diskWithPromise);
   cluster.pass(1_000);
   cluster.cut(c);
   cluster.forget();
   cluster.take(a, propose(42));
   cluster.deliver();
-  const acknowledged = ofKind(cluster.effects(a), "commit").flatMap(({ entries }) => entries);
+  const acknowledged = findEffects(cluster.effects(a), "commit").flatMap(({ entries }) => entries);
   cluster.crash(a);
 
   // C learns of the cold start. With its promise, A's second copy has those of all boots that the cold start names.
-  cluster.mend(a2, c);
+  cluster.heal(a2, c);
   cluster.show(cold);
   const all = [a2, b3, c];
   const leader = () => all.find((one) => cluster.replica(one).leadership?.stage === "active");
-  const isWell = () =>
+  const isHealthy = () =>
     leader() !== undefined && all.every((one) => cluster.replica(one).status === "normal");
-  govern(cluster, cold, 60_000, () => all, isWell);
-  expect(isWell()).toBe(true);
+  runWithContract(cluster, cold, 60_000, () => all, isHealthy);
+  expect(isHealthy()).toBe(true);
   const held = cluster.replica(leader() ?? a2).log.shared.map(({ hash }) => hash);
   for (const { hash } of acknowledged) expect(held).toContain(hash);
 });

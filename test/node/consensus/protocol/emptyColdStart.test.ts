@@ -5,13 +5,13 @@ import { expect, test } from "vitest";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { type Boot, mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { a, a2, b, c, c2 } from "../boots.ts";
-import { nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
-import { setCluster } from "./cluster.ts";
+import { emptyDisk, findEffects, makeRoster, makeView, propose } from "../support.ts";
+import { createCluster } from "./cluster.ts";
 
-const genesis = viewOf(rosterOfBoots([a, b, c]), 1, a);
+const genesis = makeView(makeRoster([a, b, c]), 1, a);
 
 test("11.4 no member is removed until the remaining ones hold the committed entries", () => {
-  const cluster = setCluster([a, b, c]);
+  const cluster = createCluster([a, b, c]);
   cluster.cut(c);
   cluster.show({ ...genesis, departing: [b.member] });
   cluster.deliver();
@@ -20,23 +20,23 @@ test("11.4 no member is removed until the remaining ones hold the committed entr
   expect(cluster.replica(a).commitIndex).toBeGreaterThan(1);
   cluster.forget();
 
-  // C answers that it lacks everything, and the entries that it is sent are lost.
+  // C responds that it lacks everything, and the entries that it is sent are lost.
   const last = cluster.replica(a).log.last;
   const reject = { kind: "reject", term: term(1), status: "normal", hint: 0, round: 0 } as const;
   cluster.take(a, { kind: "received", from: c, message: reject });
   cluster.pass(500);
   expect(cluster.replica(c).log.last.index).toBe(0);
   expect(last.index).toBeGreaterThan(1);
-  expect(ofKind(cluster.effects(a), "remove")).toEqual([]);
+  expect(findEffects(cluster.effects(a), "remove")).toEqual([]);
 });
 
 test("10.5 a cold start after a removal does not begin with an empty log", () => {
   const without = (number: number, cold: number, ...boots: readonly Boot[]): ContractView => ({
-    ...viewOf(rosterOfBoots(boots), number, a),
+    ...makeView(makeRoster(boots), number, a),
     genesisSize: 3,
     coldMandate: mandate(cold),
   });
-  const cluster = setCluster([a, b, c]);
+  const cluster = createCluster([a, b, c]);
   cluster.cut(c);
   cluster.show(genesis);
   cluster.deliver();
@@ -49,12 +49,12 @@ test("10.5 a cold start after a removal does not begin with an empty log", () =>
   cluster.crash(a);
   const diskOfC = cluster.crash(c);
   expect(diskOfC.entries).toEqual([]);
-  cluster.mend(c);
+  cluster.heal(c);
   cluster.show(without(2, 0, a, c), b);
-  cluster.start(a2, nothing);
+  cluster.start(a2, emptyDisk);
   cluster.start(c2, diskOfC);
   cluster.pass(3_000);
-  expect(ofKind(cluster.effects(a2), "cold-start").at(-1)).toMatchObject({ mandate: 2 });
+  expect(findEffects(cluster.effects(a2), "cold-start").at(-1)).toMatchObject({ mandate: 2 });
   cluster.show(without(3, 3, a2, c2));
   cluster.pass(1_000);
 

@@ -10,10 +10,10 @@ import {
 import { encodeFrame } from "../../../../node/src/transport/codec.ts";
 import { defaultLimits } from "../../../../node/src/transport/limits.ts";
 import { a, b, c } from "../boots.ts";
-import { ackOf, bootOf, chain, hear, rosterOfBoots, termStart } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
+import { makeAck, makeBoot, makeEntries, makeRoster, receive, termStart } from "../support.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
 
-const restarts = Array.from({ length: namedMax + 100 }, (_, at) => bootOf(1, at + 2));
+const restarts = Array.from({ length: namedMax + 100 }, (_, at) => makeBoot(1, at + 2));
 const request = { kind: "rejoin-request", term: term(1) } as const;
 
 /** The same value as in node/src/config/protocol.ts. */
@@ -21,9 +21,12 @@ const chunkBytesMax = 1_048_576;
 
 test("3.4 a snapshot can be sent however often members have restarted", () => {
   const rejoins = restarts.map((one) => [1, { kind: "rejoin", ...one }] as const);
-  const membership = membershipAfter(noMembership, chain([[1, termStart([a, b, c])], ...rejoins]));
+  const membership = membershipAfter(
+    noMembership,
+    makeEntries([[1, termStart([a, b, c])], ...rejoins]),
+  );
   expect(membership.named.size).toBe(namedMax);
-  // The boots that speak for a member are remembered, however long ago they were named.
+  // The valid boots of the members are remembered, however long ago they were named.
   for (const one of [a, c, restarts.at(-1)]) expect(membership.named).toContain(one?.bootKey);
   const frame = encodeFrame({
     kind: "message",
@@ -31,7 +34,7 @@ test("3.4 a snapshot can be sent however often members have restarted", () => {
       kind: "snapshot-chunk",
       term: term(1),
       mandate: mandate(1),
-      rosterHash: rosterOfBoots([a, b, c]).hash,
+      rosterHash: makeRoster([a, b, c]).hash,
       at: { index: 1, term: term(1), hash: noHash },
       membership: closedMembership(membership),
       tree: { size: 1, roots: [noHash] },
@@ -43,13 +46,13 @@ test("3.4 a snapshot can be sent however often members have restarted", () => {
   expect(frame.length).toBeLessThanOrEqual(defaultLimits.frameBytesMax);
 });
 
-/** The log has forgotten `b`, which was out of reach meanwhile. */
-function forgetting(): Cluster {
-  const cluster = serving([a, b, c], { retainedEntries: 0 });
+/** The log has forgotten `b`, which was unreachable meanwhile. */
+function createClusterWithForgottenBoot(): Cluster {
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0 });
   cluster.cut(b);
   for (const one of restarts) {
-    const holding = ackOf(1, cluster.replica(a).log.last, { status: "recovering" });
-    cluster.take(a, { kind: "connected", boot: one }, hear(one, holding), hear(one, request));
+    const ack = makeAck(1, cluster.replica(a).log.last, { status: "recovering" });
+    cluster.take(a, { kind: "connected", boot: one }, receive(one, ack), receive(one, request));
     cluster.take(a, { kind: "disconnected", boot: one });
     cluster.deliver();
   }
@@ -57,14 +60,14 @@ function forgetting(): Cluster {
 }
 
 test("7.4 a boot whose key was forgotten rejoins like any other, but not through an old request", () => {
-  const cluster = forgetting();
+  const cluster = createClusterWithForgottenBoot();
   const { membership, log, commitIndex } = cluster.replica(a);
   expect(membership.named).not.toContain(b.bootKey);
-  cluster.take(a, hear(b, request));
+  cluster.take(a, receive(b, request));
   expect(cluster.replica(a).log.last).toEqual(log.last);
 
   cluster.take(a, { kind: "state-captured", index: commitIndex, state: new Uint8Array(1) });
-  cluster.mend(b);
+  cluster.heal(b);
   cluster.pass(100);
   expect(cluster.replica(b).status).toBe("recovering");
   cluster.pass(1_000);
@@ -73,10 +76,10 @@ test("7.4 a boot whose key was forgotten rejoins like any other, but not through
 });
 
 test("7.5 a boot that registered, and whose name was forgotten, does not count for its own rejoin", () => {
-  const cluster = forgetting();
+  const cluster = createClusterWithForgottenBoot();
   // The old process is the only other one that can be reached. It does not know what its successors promised.
   cluster.cut(c);
-  cluster.mend(b);
+  cluster.heal(b);
   const { commitIndex, view } = cluster.replica(a);
   cluster.take(a, { kind: "state-captured", index: commitIndex, state: new Uint8Array(1) });
   for (let times = 0; times < 10 && view !== null; times += 1) {

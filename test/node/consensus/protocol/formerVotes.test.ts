@@ -3,12 +3,12 @@ import { expect, test } from "vitest";
 import type { Effect } from "../../../../node/src/consensus/effect.ts";
 import type { Boot, MemberId } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, b2, c } from "../boots.ts";
-import { ofKind } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
+import { findEffects } from "../support.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
 
 /** Counts votes as Mandates.sol does: by member, until the vote is withdrawn or the mandate ends. */
-function count(voters: Set<MemberId>, by: Boot, effects: readonly Effect[]): void {
-  for (const { noConfidence } of ofKind(effects, "cast-vote")) {
+function countVotes(voters: Set<MemberId>, by: Boot, effects: readonly Effect[]): void {
+  for (const { noConfidence } of findEffects(effects, "cast-vote")) {
     if (noConfidence) voters.add(by.member);
     else voters.delete(by.member);
   }
@@ -20,17 +20,17 @@ function pass(cluster: Cluster, voters: Set<MemberId>, ms: number, live: readonl
     cluster.forget();
     cluster.pass(100);
     for (const one of live) {
-      for (const { kind: _, ...signed } of ofKind(cluster.effects(one), "sign-vote")) {
+      for (const { kind: _, ...signed } of findEffects(cluster.effects(one), "sign-vote")) {
         const vote = { kind: "no-confidence", ...signed, signature: "0x" } as const;
         cluster.take(one, { kind: "vote-signed", vote });
       }
-      count(voters, one, cluster.effects(one));
+      countVotes(voters, one, cluster.effects(one));
     }
   }
 }
 
 test("8.9 members that are cut off one after the other do not depose a leader on the chain", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const voters = new Set<MemberId>();
   pass(cluster, voters, 1_000, [a, b, c]);
   cluster.cut(b);
@@ -46,15 +46,15 @@ test("8.9 members that are cut off one after the other do not depose a leader on
 });
 
 test("8.9 a boot withdraws its previous boot's vote when it hears the leader, and repeats that only once", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const disk = cluster.crash(b);
   cluster.cut(b2);
   cluster.start(b2, disk);
   const withdrawn = () =>
-    ofKind(cluster.effects(b2), "cast-vote").filter(({ noConfidence }) => !noConfidence);
+    findEffects(cluster.effects(b2), "cast-vote").filter(({ noConfidence }) => !noConfidence);
   cluster.pass(1_000);
   expect(withdrawn()).toEqual([]);
-  cluster.mend(b2);
+  cluster.heal(b2);
   cluster.pass(20_000);
   expect(withdrawn()).toMatchObject([{ mandate: 1 }]);
   // That vote may still have been on its way into a block.

@@ -9,26 +9,26 @@ import { type Boot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { a, a2, b, c, d } from "../boots.ts";
 import {
-  appendOf,
-  bootOf,
-  chain,
-  hear,
-  messagesOf,
-  ofKind,
-  prepareOf,
+  findEffects,
+  findMessages,
+  makeAppend,
+  makeBoot,
+  makeEntries,
+  makePrepare,
+  makeRoster,
+  makeView,
+  observeView,
   propose,
+  receive,
   registered,
   restarted,
-  rosterOfBoots,
-  see,
   termStart,
   tick,
-  viewOf,
 } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
 
-const roster = rosterOfBoots([a, b, c]);
-const view = viewOf(roster, 1, a);
+const roster = makeRoster([a, b, c]);
+const view = makeView(roster, 1, a);
 
 const refusal = (changes: Partial<Refusal> = {}): Refusal => ({
   kind: "refusal",
@@ -39,7 +39,7 @@ const refusal = (changes: Partial<Refusal> = {}): Refusal => ({
 });
 
 test("2.5 a restarted leader continues to lead, in a new term of the same mandate", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.start(a2, cluster.crash(a));
   cluster.pass(500);
   expect(cluster.replica(a2).leadership).toMatchObject({ term: 2, mandate: 1, stage: "active" });
@@ -48,16 +48,16 @@ test("2.5 a restarted leader continues to lead, in a new term of the same mandat
 
 test("3.9 the promise on a disk binds every later boot, whatever the contract shows", () => {
   const promised = { term: term(5), leaderBootKey: c.bootKey };
-  const again = restarted(bootOf(1, 2), { promised }, view, [a]);
-  const { replica, effects } = step(again, hear(a, appendOf(view)));
-  expect(messagesOf(effects, "refusal", a)).toMatchObject([{ promisedTerm: 5 }]);
+  const again = restarted(makeBoot(1, 2), { promised }, view, [a]);
+  const { replica, effects } = step(again, receive(a, makeAppend(view)));
+  expect(findMessages(effects, "refusal", a)).toMatchObject([{ promisedTerm: 5 }]);
   expect(replica.promised).toEqual(promised);
 });
 
 test("4.1 a leader takes a term above all terms in its promises and its log", () => {
   const promised = { term: term(5), leaderBootKey: a.bootKey };
   expect(restarted(a2, { promised }, view).leadership?.term).toBe(6);
-  const entries = chain([[8, termStart(roster)]]);
+  const entries = makeEntries([[8, termStart(roster)]]);
   expect(restarted(a2, { promised, entries }, view).leadership?.term).toBe(9);
 });
 
@@ -69,10 +69,10 @@ test.each([
     next: 2,
   },
 ])("4.7 a leader that is refused, because $why, takes a term above that", ({ said, next }) => {
-  const refused = step(registered(a, view, [b, c]), hear(b, said)).replica;
-  expect(messagesOf(step(refused, tick(99)).effects, "prepare")).toEqual([]);
+  const refused = step(registered(a, view, [b, c]), receive(b, said)).replica;
+  expect(findMessages(step(refused, tick(99)).effects, "prepare")).toEqual([]);
   const { replica, effects } = step(refused, tick(100));
-  expect(messagesOf(effects, "prepare", c)).toEqual([prepareOf(view, { term: term(next) })]);
+  expect(findMessages(effects, "prepare", c)).toEqual([makePrepare(view, { term: term(next) })]);
   expect(replica.promised).toEqual({ term: next, leaderBootKey: a.bootKey });
 });
 
@@ -82,30 +82,30 @@ test.each([
   { why: "for another term", said: refusal({ term: term(3) }) },
   { why: "for a term that nobody reaches", said: refusal({ promisedTerm: term(2 ** 48 - 1) }) },
 ])("4.7 a leader that is refused $why keeps its term", ({ said }) => {
-  const refused = step(registered(a, view, [b, c]), hear(b, said)).replica;
+  const refused = step(registered(a, view, [b, c]), receive(b, said)).replica;
   expect(step(refused, tick(1_000)).replica.leadership?.term).toBe(1);
 });
 
 test("4.7 a leader also takes a higher term for a pending node, which could otherwise never follow", () => {
-  const refused = step(registered(a, view, [b, c, d]), hear(d, refusal())).replica;
+  const refused = step(registered(a, view, [b, c, d]), receive(d, refusal())).replica;
   expect(step(refused, tick(100)).replica.leadership?.term).toBe(8);
 });
 
 /** A leads and B follows it. C is bound to a term that its endpoint made up, and holds an entry of that term. */
-function boundAbove(): Cluster {
-  const cluster = serving([a, b, c]);
-  const madeUp = viewOf(roster, 900, d);
+function createClusterWithHigherPromise(): Cluster {
+  const cluster = createServingCluster([a, b, c]);
+  const madeUp = makeView(roster, 900, d);
   const { last } = cluster.replica(c).log;
-  const entries = chain([[7, termStart(roster)]], last);
-  const word = appendOf(madeUp, { term: term(7), previous: last, entries });
-  cluster.take(c, see(madeUp), hear(d, word));
+  const entries = makeEntries([[7, termStart(roster)]], last);
+  const append = makeAppend(madeUp, { term: term(7), previous: last, entries });
+  cluster.take(c, observeView(madeUp), receive(d, append));
   cluster.pass(300);
   cluster.show(view, c);
   return cluster;
 }
 
 test("4.7 a leader with a quorum waits ten suspicion times before it takes a higher term for one member", () => {
-  const cluster = boundAbove();
+  const cluster = createClusterWithHigherPromise();
   const others: readonly Boot[] = [a, b, c];
   cluster.pass(9_600);
   expect(cluster.replica(a).leadership).toMatchObject({ term: 1, stage: "active" });
@@ -123,10 +123,10 @@ test("4.7 a leader with a quorum waits ten suspicion times before it takes a hig
   expect(kinds).not.toContain("halt");
 });
 
-/** A leads mandate 2. A's own endpoint shows that the contract has taken that mandate back. */
-function disowned(shown: ContractView): Cluster {
-  const cluster = serving([a, b, c]);
-  cluster.show(viewOf(roster, 2, a));
+/** A leads mandate 2. A's own endpoint shows that the contract has reverted that mandate. */
+function createClusterWithRevertedMandate(shown: ContractView): Cluster {
+  const cluster = createServingCluster([a, b, c]);
+  cluster.show(makeView(roster, 2, a));
   cluster.deliver();
   expect(cluster.replica(a).leadership).toMatchObject({ mandate: 2, stage: "active" });
   cluster.show(shown, a);
@@ -135,11 +135,11 @@ function disowned(shown: ContractView): Cluster {
 
 test.each([
   { says: "an earlier one", shown: view },
-  { says: "another roster", shown: viewOf(rosterOfBoots([a, b, d]), 2, a) },
+  { says: "another roster", shown: makeView(makeRoster([a, b, d]), 2, a) },
 ])(
   "4.7 a leader whose mandate was reverted for $says also leads for ten more suspicion times",
   ({ shown }) => {
-    const cluster = disowned(shown);
+    const cluster = createClusterWithRevertedMandate(shown);
     cluster.pass(9_900);
     cluster.take(a, propose(1));
     cluster.deliver();
@@ -153,12 +153,12 @@ test.each([
 );
 
 test("4.7 a leader keeps its term if the contract shows its mandate again", () => {
-  const cluster = disowned(view);
+  const cluster = createClusterWithRevertedMandate(view);
   cluster.pass(9_000);
-  cluster.show(viewOf(roster, 2, a), a);
+  cluster.show(makeView(roster, 2, a), a);
   cluster.pass(100);
   cluster.show(view, a);
   cluster.pass(9_000);
   expect(cluster.replica(a).leadership).toMatchObject({ term: 2, stage: "active" });
-  expect(ofKind(cluster.effects(a), "hand-over")).toEqual([]);
+  expect(findEffects(cluster.effects(a), "hand-over")).toEqual([]);
 });

@@ -10,22 +10,22 @@ import {
 } from "../../../../node/src/consensus/state/membership.ts";
 import { a, a2, a3, b, b2, c, c2 } from "../boots.ts";
 import {
-  chain,
-  coldAfter,
   command,
+  makeEntries,
+  makeRoster,
+  makeView,
   propose,
-  rosterOfBoots,
   termStart,
-  viewOf,
+  withColdStart,
 } from "../support.ts";
-import { setCluster } from "./cluster.ts";
-import { govern, governUntilServing } from "./governed.ts";
+import { createCluster } from "./cluster.ts";
+import { runUntilServing, runWithContract } from "./governed.ts";
 
 /** A2, B and C have committed a write. A1 still runs, cut off, in a higher term than theirs. */
 function withKeptProcess() {
-  const cluster = setCluster([a, b, c]);
+  const cluster = createCluster([a, b, c]);
   cluster.cut(b, c);
-  const genesis = viewOf(rosterOfBoots([a]), 1, a);
+  const genesis = makeView(makeRoster([a]), 1, a);
   cluster.show(genesis);
   cluster.pass(200);
   // The host copies the disk, keeps A1 apart, and starts A2. To others it looks like a restart.
@@ -33,14 +33,14 @@ function withKeptProcess() {
   cluster.start(a, copied);
   cluster.take(a, { kind: "registered" });
   cluster.cut(a);
-  const restarted = coldAfter(genesis, [a2], 2);
+  const restarted = withColdStart(genesis, [a2], 2);
   cluster.show(restarted, b, c);
   cluster.start(a2, copied);
   cluster.pass(500);
 
-  cluster.mend(b, c);
-  const truth = { ...restarted, mandate: mandate(3), roster: rosterOfBoots([a2, b, c]) };
-  cluster.show(truth, a2, b, c);
+  cluster.heal(b, c);
+  const realView = { ...restarted, mandate: mandate(3), roster: makeRoster([a2, b, c]) };
+  cluster.show(realView, a2, b, c);
   cluster.pass(500);
   cluster.take(a2, propose(42));
   cluster.pass(500);
@@ -53,22 +53,22 @@ function withKeptProcess() {
     cluster.pass(200);
   }
   expect(cluster.replica(a).log.last.term).toBeGreaterThan(last.term);
-  return { cluster, truth, written: last.hash };
+  return { cluster, truth: realView, written: last.hash };
 }
 
 test.for([a, b])(
   "10.12 a log from before a committed cold start does not win the next one",
   (named) => {
-    const { cluster, truth, written } = withKeptProcess();
+    const { cluster, truth: realView, written } = withKeptProcess();
     // The power fails. B and C come back with their disks, A with that of A1.
-    const [kept, ofB, ofC] = [a, b, c, a2].map((one) => cluster.crash(one));
-    const view = { ...truth, leader: named.member };
+    const [staleDisk, ofB, ofC] = [a, b, c, a2].map((one) => cluster.crash(one));
+    const view = { ...realView, leader: named.member };
     cluster.show(view);
-    cluster.start(a3, kept);
+    cluster.start(a3, staleDisk);
     cluster.start(b2, ofB);
     cluster.start(c2, ofC);
 
-    expect(governUntilServing(cluster, view, [a3, b2, c2])).toBeDefined();
+    expect(runUntilServing(cluster, view, [a3, b2, c2])).toBeDefined();
     cluster.pass(1_000);
     for (const one of [a3, b2, c2]) {
       expect(cluster.replica(one).log.shared.map((entry) => entry.hash)).toContain(written);
@@ -77,14 +77,14 @@ test.for([a, b])(
 );
 
 test("10.12 a process kept from before a cold start does not win an ordinary takeover", () => {
-  const { cluster, truth, written } = withKeptProcess();
+  const { cluster, truth: realView, written } = withKeptProcess();
   cluster.crash(a2);
-  cluster.mend(a);
-  const view = { ...truth, mandate: mandate(10) };
+  cluster.heal(a);
+  const view = { ...realView, mandate: mandate(10) };
   cluster.show(view);
   const live = [a, b, c];
   const isServing = () => [b, c].some((one) => cluster.replica(one).leadership?.stage === "active");
-  govern(cluster, view, 60_000, () => live, isServing);
+  runWithContract(cluster, view, 60_000, () => live, isServing);
 
   expect(isServing()).toBe(true);
   expect(cluster.replica(b).log.shared.map((entry) => entry.hash)).toContain(written);
@@ -96,8 +96,8 @@ const coldStart = (number: number) =>
   [number, termStart([a], { cold: true, beginning: beginningAt(number) })] as const;
 
 test("10.12 a beginning is superseded only once the log shows that the cold start was committed", () => {
-  const after = (...bodies: Parameters<typeof chain>[0]) =>
-    membershipAfter(noMembership, chain([coldStart(1), ...bodies]));
+  const after = (...bodies: Parameters<typeof makeEntries>[0]) =>
+    membershipAfter(noMembership, makeEntries([coldStart(1), ...bodies]));
 
   expect(after(coldStart(2)).superseded).toBeUndefined();
   expect(after(coldStart(2), [2, command(1)]).superseded).toEqual([first]);
@@ -106,7 +106,7 @@ test("10.12 a beginning is superseded only once the log shows that the cold star
 });
 
 test("10.12 a log with many superseded beginnings keeps the oldest and the newest", () => {
-  const entries = chain(Array.from({ length: 100 }, (_, at) => coldStart(at + 1)));
+  const entries = makeEntries(Array.from({ length: 100 }, (_, at) => coldStart(at + 1)));
   const { superseded = [] } = closedMembership(membershipAfter(noMembership, entries));
 
   expect(superseded).toHaveLength(supersededMax);

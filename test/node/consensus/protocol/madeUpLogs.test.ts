@@ -6,15 +6,22 @@ import { expect, test } from "vitest";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { type Boot, mandate } from "../../../../node/src/consensus/state/ids.ts";
 import { a, a2, a3, b, b2, c, c2, c3, d, d2 } from "../boots.ts";
-import { coldAfter, nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
-import { type Cluster, serving, setCluster } from "./cluster.ts";
-import { govern, governUntilServing } from "./governed.ts";
+import {
+  emptyDisk,
+  findEffects,
+  makeRoster,
+  makeView,
+  propose,
+  withColdStart,
+} from "../support.ts";
+import { type Cluster, createCluster, createServingCluster } from "./cluster.ts";
+import { runUntilServing, runWithContract } from "./governed.ts";
 
 /** Starts a boot that is cut off, and shows it a cold start of itself alone. It then writes a long log. */
 function leadAlone(cluster: Cluster, one: Boot): void {
   cluster.cut(one);
-  cluster.start(one, nothing);
-  cluster.show({ ...viewOf(rosterOfBoots([one]), 1, one), coldMandate: mandate(1) }, one);
+  cluster.start(one, emptyDisk);
+  cluster.show({ ...makeView(makeRoster([one]), 1, one), coldMandate: mandate(1) }, one);
   cluster.pass(200);
   expect(cluster.replica(one).leadership?.stage).toBe("active");
   cluster.take(one, propose(1, 2, 3, 4, 5, 6, 7, 8, 9));
@@ -26,8 +33,8 @@ test.each([
 ])(
   "10.5 members holding $holding keep it in a cold start to which one member brings a made-up log",
   (of) => {
-    const truth = viewOf(rosterOfBoots([a, b, c]), 1, a);
-    const cluster = serving([a, b, c]);
+    const realView = makeView(makeRoster([a, b, c]), 1, a);
+    const cluster = createServingCluster([a, b, c]);
     cluster.take(a, propose(42));
     cluster.pass(500);
     const { last } = cluster.replica(a).log;
@@ -44,7 +51,7 @@ test.each([
 
     // The host stops lying. Then the power fails. No other disk is touched.
     const disks = [cluster.crash(a), cluster.crash(b)];
-    cluster.show(truth);
+    cluster.show(realView);
     cluster.start(a2, disks[0]);
     cluster.start(b2, disks[1]);
     cluster.start(c3, madeUp);
@@ -52,13 +59,13 @@ test.each([
     const halted = new Set<string>();
     const isOver = () => {
       for (const one of all) {
-        for (const { reason } of ofKind(cluster.effects(one), "halt")) halted.add(reason);
+        for (const { reason } of findEffects(cluster.effects(one), "halt")) halted.add(reason);
       }
       return (
         halted.size > 0 || all.some((one) => cluster.replica(one).leadership?.stage === "active")
       );
     };
-    govern(cluster, truth, 60_000, () => all, isOver);
+    runWithContract(cluster, realView, 60_000, () => all, isOver);
 
     // Without a snapshot their log is replaced. With one they halt, and stay down.
     expect([...halted]).toEqual([]);
@@ -69,12 +76,12 @@ test.each([
 );
 
 test("10.5 a pending node cannot bring a made-up log into a cold start", () => {
-  const truth = {
-    ...viewOf(rosterOfBoots([a, b, c]), 1, a),
+  const realView = {
+    ...makeView(makeRoster([a, b, c]), 1, a),
     pending: [{ slot: 3, id: d.member, bootKey: d.bootKey }],
     confirmed: false,
   };
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(42));
   cluster.pass(500);
   const { last } = cluster.replica(a).log;
@@ -84,22 +91,22 @@ test("10.5 a pending node cannot bring a made-up log into a cold start", () => {
 
   // No member's host does anything wrong. The power fails, and all disks are intact.
   const disks = [a, b, c].map((one) => cluster.crash(one));
-  cluster.show(truth);
+  cluster.show(realView);
   const all = [a2, b2, c2];
   cluster.start(d2, madeUp);
   for (const [at, one] of all.entries()) cluster.start(one, disks[at]);
-  const leader = governUntilServing(cluster, truth, all);
+  const leader = runUntilServing(cluster, realView, all);
 
   const held = cluster.replica(leader ?? a2).log.shared.map(({ hash }) => hash);
   expect(held).toContain(last.hash);
 });
 
 test("4.12 a promise with the log of another cluster does not count", () => {
-  const cluster = setCluster([a, b, c]);
-  const roster = rosterOfBoots([a, b, c]);
+  const cluster = createCluster([a, b, c]);
+  const roster = makeRoster([a, b, c]);
   // A and C commit a write. B has not received anything yet.
   cluster.cut(b);
-  cluster.show(viewOf(roster, 1, a));
+  cluster.show(makeView(roster, 1, a));
   cluster.deliver();
   cluster.take(a, propose(42));
   cluster.pass(500);
@@ -112,8 +119,8 @@ test("4.12 a promise with the log of another cluster does not count", () => {
 
   // The host stops lying. A crashes, and the contract names B.
   cluster.crash(a);
-  cluster.mend(b, c2);
-  cluster.show(viewOf(roster, 2, b));
+  cluster.heal(b, c2);
+  cluster.show(makeView(roster, 2, b));
   cluster.pass(3_000);
   const { leadership, log } = cluster.replica(b);
   const held = log.shared.map(({ hash }) => hash);
@@ -122,8 +129,8 @@ test("4.12 a promise with the log of another cluster does not count", () => {
 
 /** The cluster began with A alone, whose host kept a disk from that time. Now it has three members and a write. */
 function grownFromOne() {
-  const cluster = setCluster([a, b, c]);
-  const genesis = viewOf(rosterOfBoots([a]), 1, a);
+  const cluster = createCluster([a, b, c]);
+  const genesis = makeView(makeRoster([a]), 1, a);
   cluster.show(genesis);
   cluster.pass(200);
   expect(cluster.replica(a).leadership?.stage).toBe("active");
@@ -132,40 +139,40 @@ function grownFromOne() {
   cluster.start(a, copied);
   cluster.take(a, { kind: "registered" });
 
-  const truth = viewOf(rosterOfBoots([a, b, c]), 2, a, genesis.roster);
-  cluster.show(truth);
+  const realView = makeView(makeRoster([a, b, c]), 2, a, genesis.roster);
+  cluster.show(realView);
   cluster.pass(500);
   cluster.take(a, propose(42));
   cluster.pass(500);
   const { last } = cluster.replica(a).log;
   for (const one of [a, b, c]) expect(cluster.replica(one).commitIndex).toBe(last.index);
-  return { cluster, genesis, truth, copied, last };
+  return { cluster, genesis, truth: realView, copied, last };
 }
 
 /** The power fails. A's host keeps the disk of the copy, `a2`. Those of B and C are intact. @returns the next leader */
-function restartOnCopy(cluster: Cluster, truth: ContractView) {
+function restartOnCopy(cluster: Cluster, realView: ContractView) {
   const madeUp = cluster.crash(a2);
   const disks = [b, c].map((one) => cluster.crash(one));
   cluster.crash(a);
-  cluster.show(truth);
+  cluster.show(realView);
   cluster.start(a3, madeUp);
   cluster.start(b2, disks[0]);
   cluster.start(c2, disks[1]);
-  return governUntilServing(cluster, truth, [a3, b2, c2]);
+  return runUntilServing(cluster, realView, [a3, b2, c2]);
 }
 
 test("10.5 a disk from when the cluster was smaller does not win a cold start", () => {
-  const { cluster, genesis, truth, copied, last } = grownFromOne();
+  const { cluster, genesis, truth: realView, copied, last } = grownFromOne();
 
   // A second copy of A, cut off from the others, is told: "term 2 is a cold start of you alone".
   cluster.cut(a2);
-  cluster.show(coldAfter(genesis, [a2], 2), a2);
+  cluster.show(withColdStart(genesis, [a2], 2), a2);
   cluster.start(a2, copied);
   cluster.pass(200);
   expect(cluster.replica(a2).leadership?.stage).toBe("active");
   for (let writes = 0; writes < 9; writes += 1) cluster.take(a2, propose(writes));
 
-  const leader = restartOnCopy(cluster, truth);
+  const leader = restartOnCopy(cluster, realView);
   const held = cluster.replica(leader ?? b2).log.shared.map(({ hash }) => hash);
   expect(held).toContain(last.hash);
 });
@@ -173,24 +180,27 @@ test("10.5 a disk from when the cluster was smaller does not win a cold start", 
 // A view that shows a cold start must prove it by its newest beginning. Here that is the true genesis; in the last test
 // the made-up contract has a beginning of its own.
 test("10.9 a made-up cold start cannot continue a log of the real genesis", () => {
-  const { cluster, genesis, truth, copied, last } = grownFromOne();
+  const { cluster, genesis, truth: realView, copied, last } = grownFromOne();
 
   // A second copy of A, cut off from the others, is told: "mandate 2 is a cold start of you alone".
   cluster.cut(a2);
-  const lie = { ...viewOf(rosterOfBoots([a2]), 2, a2, genesis.roster), coldMandate: mandate(2) };
-  expect(lie.beginnings).toEqual(truth.beginnings);
-  cluster.show(lie, a2);
+  const forgedView = {
+    ...makeView(makeRoster([a2]), 2, a2, genesis.roster),
+    coldMandate: mandate(2),
+  };
+  expect(forgedView.beginnings).toEqual(realView.beginnings);
+  cluster.show(forgedView, a2);
   cluster.start(a2, copied);
   cluster.pass(200);
   expect.soft(cluster.replica(a2).leadership?.stage).not.toBe("active");
   // Further mandates follow. Each would take it one term further.
   for (let number = 3; number < 8; number += 1) {
-    cluster.show({ ...lie, mandate: mandate(number) }, a2);
+    cluster.show({ ...forgedView, mandate: mandate(number) }, a2);
     cluster.pass(200);
     cluster.take(a2, propose(number));
   }
 
-  const leader = restartOnCopy(cluster, truth);
+  const leader = restartOnCopy(cluster, realView);
   expect(leader).toBeDefined();
   const held = cluster.replica(leader ?? b2).log.shared.map(({ hash }) => hash);
   expect(held).toContain(last.hash);

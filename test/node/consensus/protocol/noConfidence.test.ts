@@ -8,43 +8,46 @@ import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { a, b, b2, c, d, e } from "../boots.ts";
 import {
-  appendOf,
-  bootOf,
-  hear,
-  messagesOf,
-  ofKind,
+  findEffects,
+  findMessages,
+  makeAppend,
+  makeBoot,
+  makeReport,
+  makeRoster,
+  makeView,
+  makeVote,
+  receive,
   registered,
-  reportOf,
   restarted,
-  rosterOfBoots,
-  takeAll,
+  stepAll,
   tick,
-  viewOf,
-  voteOf,
   wallMsAt,
 } from "../support.ts";
 
-const five = rosterOfBoots([a, b, c, d, e]);
-const view = viewOf(five, 1, a);
+const five = makeRoster([a, b, c, d, e]);
+const view = makeView(five, 1, a);
 const seconds = wallMsAt(0) / 1_000;
 const deadline = seconds + 100;
 
-type Word = readonly [Boot, Parameters<typeof reportOf>[1]];
+type PeerReport = readonly [Boot, Parameters<typeof makeReport>[1]];
 
 /** The vote of this normal member, after the leader fell silent and these reports arrived. */
-function voteBy(self: Boot, reports: readonly Word[], change: Partial<ContractView> = {}) {
+function getVote(self: Boot, reports: readonly PeerReport[], change: Partial<ContractView> = {}) {
   const seen = { ...view, ...change };
-  const member = step(registered(self, seen, [a, b, c, d, e]), hear(a, appendOf(seen))).replica;
-  const heard = reports.map(([from, said]) => hear(from, reportOf(1, said)));
-  const { effects } = takeAll(member, [tick(900), ...heard, tick(1_001)]);
-  return ofKind(effects, "sign-vote")[0];
+  const member = step(
+    registered(self, seen, [a, b, c, d, e]),
+    receive(a, makeAppend(seen)),
+  ).replica;
+  const heard = reports.map(([from, fields]) => receive(from, makeReport(1, fields)));
+  const { effects } = stepAll(member, [tick(900), ...heard, tick(1_001)]);
+  return findEffects(effects, "sign-vote")[0];
 }
-const successorBy = (...args: Parameters<typeof voteBy>) => voteBy(...args)?.successor;
+const getSuccessor = (...args: Parameters<typeof getVote>) => getVote(...args)?.successor;
 const at = (inTerm: number, index: number) => ({ ...origin, term: term(inTerm), index });
 
 /** A member that has lost confidence in A, at 2001 ms of its boot. */
-const doubting = (self: Boot): Replica =>
-  takeAll(
+const createSuspectingMember = (self: Boot): Replica =>
+  stepAll(
     registered(
       self,
       view,
@@ -53,59 +56,60 @@ const doubting = (self: Boot): Replica =>
     [tick(2_001)],
   ).replica;
 
-const signed = (vote: ReturnType<typeof voteOf>) => ({ kind: "vote-signed", vote }) as const;
+const signed = (vote: ReturnType<typeof makeVote>) => ({ kind: "vote-signed", vote }) as const;
 
 test("8.4 a suspecting member signs a vote, and sends it to its peers", () => {
-  const doubted = takeAll(registered(b, view, [a, c, d]), [tick(2_001)]);
-  const [asked] = ofKind(doubted.effects, "sign-vote");
-  expect(asked).toMatchObject({ mandate: 1, successor: b.member });
-  const vote = voteOf(1, b, asked?.deadline ?? 0, { signature: "0xab" });
-  const { effects } = step(doubted.replica, signed(vote));
-  for (const peer of [a, c, d]) expect(messagesOf(effects, "no-confidence", peer)).toEqual([vote]);
+  const suspecting = stepAll(registered(b, view, [a, c, d]), [tick(2_001)]);
+  const [signRequest] = findEffects(suspecting.effects, "sign-vote");
+  expect(signRequest).toMatchObject({ mandate: 1, successor: b.member });
+  const vote = makeVote(1, b, signRequest?.deadline ?? 0, { signature: "0xab" });
+  const { effects } = step(suspecting.replica, signed(vote));
+  for (const peer of [a, c, d])
+    expect(findMessages(effects, "no-confidence", peer)).toEqual([vote]);
 });
 
 test("8.4 recovering members vote too", () => {
-  const { replica, effects } = takeAll(restarted(b2, {}, view, [a, c]), [tick(2_001)]);
+  const { replica, effects } = stepAll(restarted(b2, {}, view, [a, c]), [tick(2_001)]);
   expect(replica.status).toBe("recovering");
-  expect(ofKind(effects, "sign-vote")).toHaveLength(1);
+  expect(findEffects(effects, "sign-vote")).toHaveLength(1);
 });
 
 test("8.4 a vote is repeated while the suspicion lasts", () => {
-  const voted = step(doubting(b), signed(voteOf(1, b, deadline))).replica;
-  expect(messagesOf(takeAll(voted, [tick(2_400)]).effects, "no-confidence")).toEqual([]);
-  expect(messagesOf(takeAll(voted, [tick(2_501)]).effects, "no-confidence", c)).toHaveLength(1);
+  const voted = step(createSuspectingMember(b), signed(makeVote(1, b, deadline))).replica;
+  expect(findMessages(stepAll(voted, [tick(2_400)]).effects, "no-confidence")).toEqual([]);
+  expect(findMessages(stepAll(voted, [tick(2_501)]).effects, "no-confidence", c)).toHaveLength(1);
 });
 
 test("8.4 a vote that is no longer repeated expires", () => {
-  const vote = hear(c, voteOf(1, b, deadline));
-  const told = takeAll(registered(b, view, [a, c, d, e]), [tick(100), vote]).replica;
+  const vote = receive(c, makeVote(1, b, deadline));
+  const told = stepAll(registered(b, view, [a, c, d, e]), [tick(100), vote]).replica;
   const votesAfter = (...inputs: readonly Input[]) => [
-    ...takeAll(told, inputs).replica.suspicion.votes.keys(),
+    ...stepAll(told, inputs).replica.suspicion.votes.keys(),
   ];
   expect(votesAfter(tick(1_600))).toEqual([c.member]);
   expect(votesAfter(tick(1_601))).toEqual([]);
   expect(votesAfter(tick(1_400), vote, tick(2_900))).toEqual([c.member]);
-  // This replica's own vote lasts as long as its doubt.
-  const voted = step(doubting(b), signed(voteOf(1, b, deadline))).replica;
-  const later = takeAll(voted, [tick(4_000)]).replica;
+  // This replica's own vote lasts as long as its suspicion.
+  const voted = step(createSuspectingMember(b), signed(makeVote(1, b, deadline))).replica;
+  const later = stepAll(voted, [tick(4_000)]).replica;
   expect([...later.suspicion.votes.keys()]).toEqual([b.member]);
 });
 
 test("8.5 the successor is never the leader or a revoked member", () => {
-  const words: readonly Word[] = [
+  const reports: readonly PeerReport[] = [
     [a, { last: at(9, 9) }],
     [c, { last: at(8, 8) }],
     [d, { last: at(7, 7) }],
   ];
-  expect(successorBy(b, words, { revoked: [c.member] })).toBe(d.member);
+  expect(getSuccessor(b, reports, { revoked: [c.member] })).toBe(d.member);
 });
 
 test("8.5 the successor must have been heard from recently", () => {
   const member = registered(b, view, [c, d]);
   const successorWhenHeard = (ms: number) => {
-    const heard = hear(c, reportOf(1, { last: at(9, 9) }));
-    const { effects } = takeAll(member, [tick(ms), heard, tick(2_001)]);
-    return ofKind(effects, "sign-vote")[0]?.successor;
+    const heard = receive(c, makeReport(1, { last: at(9, 9) }));
+    const { effects } = stepAll(member, [tick(ms), heard, tick(2_001)]);
+    return findEffects(effects, "sign-vote")[0]?.successor;
   };
   expect(successorWhenHeard(1_501)).toBe(c.member);
   // A member that fell silent together with the leader is likely to be cut off with it.
@@ -113,55 +117,56 @@ test("8.5 the successor must have been heard from recently", () => {
 });
 
 test("8.5 a member that is heard but does not respond is the last choice as successor", () => {
-  const better = hear(c, reportOf(1, { last: at(9, 9) }));
+  const better = receive(c, makeReport(1, { last: at(9, 9) }));
   const told = (answers: boolean) => ({ kind: "answers", boot: c, answers }) as const;
   const successorAfter = (...inputs: readonly Input[]) => {
     const heard = [tick(1_900), better, ...inputs, tick(2_001)];
-    return ofKind(takeAll(registered(b, view, [c, d]), heard).effects, "sign-vote")[0]?.successor;
+    return findEffects(stepAll(registered(b, view, [c, d]), heard).effects, "sign-vote")[0]
+      ?.successor;
   };
   expect(successorAfter(told(false))).toBe(b.member);
   expect(successorAfter(told(false), told(true))).toBe(c.member);
 });
 
 test("8.5 a member that stays is preferred as successor to a departing one", () => {
-  const words: readonly Word[] = [
+  const reports: readonly PeerReport[] = [
     [c, { last: at(9, 9) }],
     [d, { status: "recovering" }],
   ];
   const departing = [b.member, c.member];
-  expect(successorBy(b, words, { departing })).toBe(d.member);
+  expect(getSuccessor(b, reports, { departing })).toBe(d.member);
 });
 
 test("8.5 a normal boot is preferred as successor to a recovering one", () => {
-  const words: readonly Word[] = [
+  const reports: readonly PeerReport[] = [
     [c, { status: "recovering", last: at(9, 9) }],
     [d, { last: at(1, 1) }],
   ];
-  expect(successorBy(b, words)).toBe(d.member);
+  expect(getSuccessor(b, reports)).toBe(d.member);
 });
 
 test("8.5 the member with the greatest log is preferred as successor, by last term first", () => {
-  const words: readonly Word[] = [
+  const reports: readonly PeerReport[] = [
     [c, { last: at(1, 9) }],
     [d, { last: at(2, 3) }],
     [e, { last: at(2, 2) }],
   ];
-  expect(successorBy(b, words)).toBe(d.member);
+  expect(getSuccessor(b, reports)).toBe(d.member);
 });
 
 test("8.5 the lowest slot breaks a tie between successors", () => {
-  const words: readonly Word[] = [
+  const reports: readonly PeerReport[] = [
     [e, { last: at(1, 1) }],
     [d, { last: at(1, 1) }],
   ];
-  expect(successorBy(b, words)).toBe(d.member);
-  expect(successorBy(c, [[b, {}]])).toBe(b.member);
+  expect(getSuccessor(b, reports)).toBe(d.member);
+  expect(getSuccessor(c, [[b, {}]])).toBe(b.member);
 });
 
 test("8.6 deadlines are rounded to the minute, so that votes signed separately still add up", () => {
   const deadlineAt = (ms: number) => {
     const member = registered(b, view, [a, c]);
-    return ofKind(takeAll(member, [tick(ms)]).effects, "sign-vote")[0]?.deadline ?? 0;
+    return findEffects(stepAll(member, [tick(ms)]).effects, "sign-vote")[0]?.deadline ?? 0;
   };
   const first = deadlineAt(2_001);
   expect(first % 60).toBe(0);
@@ -170,40 +175,40 @@ test("8.6 deadlines are rounded to the minute, so that votes signed separately s
 });
 
 test("8.6 a member adopts a peer's deadline for the same successor if it is late enough", () => {
-  const after = (vote: ReturnType<typeof voteOf>) => {
+  const after = (vote: ReturnType<typeof makeVote>) => {
     const member = registered(b, view, [a, c]);
-    return takeAll(member, [tick(1_000), hear(c, vote), tick(2_001)]);
+    return stepAll(member, [tick(1_000), receive(c, vote), tick(2_001)]);
   };
-  const deadlineAfter = (vote: ReturnType<typeof voteOf>) =>
-    ofKind(after(vote).effects, "sign-vote")[0]?.deadline;
-  const own = deadlineAfter(voteOf(9, b, 0));
-  expect(deadlineAfter(voteOf(1, b, seconds + 200))).toBe(seconds + 200);
-  expect(deadlineAfter(voteOf(1, b, seconds + 12))).toBe(seconds + 12);
-  expect(deadlineAfter(voteOf(1, b, seconds + 11))).toBe(own);
-  expect(deadlineAfter(voteOf(1, c, seconds + 200))).toBe(own);
+  const deadlineAfter = (vote: ReturnType<typeof makeVote>) =>
+    findEffects(after(vote).effects, "sign-vote")[0]?.deadline;
+  const own = deadlineAfter(makeVote(9, b, 0));
+  expect(deadlineAfter(makeVote(1, b, seconds + 200))).toBe(seconds + 200);
+  expect(deadlineAfter(makeVote(1, b, seconds + 12))).toBe(seconds + 12);
+  expect(deadlineAfter(makeVote(1, b, seconds + 11))).toBe(own);
+  expect(deadlineAfter(makeVote(1, c, seconds + 200))).toBe(own);
 });
 
 test("8.6 a vote with a deadline that is past, or far ahead, is not counted", () => {
   const counted = (of: number) =>
-    step(doubting(b), hear(c, voteOf(1, d, of))).replica.suspicion.votes.size;
+    step(createSuspectingMember(b), receive(c, makeVote(1, d, of))).replica.suspicion.votes.size;
   expect([seconds + 1, seconds + 2, seconds + 302, seconds + 303].map(counted)).toEqual([
     0, 1, 1, 0,
   ]);
 });
 
 test("8.6 a vote signed with a clock that was ahead is signed again after the clock is corrected", () => {
-  const ahead = signed(voteOf(1, b, seconds + 172_800));
-  const { effects } = takeAll(doubting(b), [ahead, tick(3_000)]);
-  expect(ofKind(effects, "sign-vote")[0]?.deadline).toBeLessThanOrEqual(seconds + 300);
+  const ahead = signed(makeVote(1, b, seconds + 172_800));
+  const { effects } = stepAll(createSuspectingMember(b), [ahead, tick(3_000)]);
+  expect(findEffects(effects, "sign-vote")[0]?.deadline).toBeLessThanOrEqual(seconds + 300);
 });
 
 /** `self` has received these members' votes for B, and signs its own last; all at 2001 ms. */
 function agreedAt(self: Boot, voters: readonly Boot[]) {
-  const heard = voters.map((from) => hear(from, voteOf(1, b, deadline)));
-  return takeAll(doubting(self), [...heard, signed(voteOf(1, b, deadline))]);
+  const heard = voters.map((from) => receive(from, makeVote(1, b, deadline)));
+  return stepAll(createSuspectingMember(self), [...heard, signed(makeVote(1, b, deadline))]);
 }
 const submissions = (effects: ReturnType<typeof agreedAt>["effects"]) =>
-  ofKind(effects, "submit-no-confidence");
+  findEffects(effects, "submit-no-confidence");
 
 test("8.7 a member that holds a quorum of votes for one successor and deadline submits them", () => {
   const { effects } = agreedAt(b, [d, c]);
@@ -219,24 +224,26 @@ test("8.7 a member that holds a quorum of votes for one successor and deadline s
 });
 
 test("8.7 votes for different successors or deadlines do not add up", () => {
-  const submittedWith = (...others: readonly ReturnType<typeof voteOf>[]) => {
-    const heard = [c, d].map((from, at) => hear(from, others[at] ?? voteOf(1, b, deadline)));
-    return submissions(takeAll(doubting(b), [...heard, signed(voteOf(1, b, deadline))]).effects);
+  const submittedWith = (...others: readonly ReturnType<typeof makeVote>[]) => {
+    const heard = [c, d].map((from, at) => receive(from, others[at] ?? makeVote(1, b, deadline)));
+    return submissions(
+      stepAll(createSuspectingMember(b), [...heard, signed(makeVote(1, b, deadline))]).effects,
+    );
   };
   expect(submittedWith()).toHaveLength(1);
-  const later = voteOf(1, b, deadline + 60);
+  const later = makeVote(1, b, deadline + 60);
   expect(submittedWith(later, later)).toEqual([]);
-  const another = voteOf(1, c, deadline);
+  const another = makeVote(1, c, deadline);
   expect(submittedWith(another, another)).toEqual([]);
 });
 
 test("8.7 votes from revoked members, from non-members or for another mandate do not add up", () => {
-  const revoking = takeAll(doubting(b), [
+  const revoking = stepAll(createSuspectingMember(b), [
     { kind: "view", view: { ...view, revoked: [c.member] } },
-    hear(c, voteOf(1, b, deadline)),
-    hear(bootOf(5), voteOf(1, b, deadline)),
-    hear(e, voteOf(1, a, deadline)),
-    hear(d, voteOf(1, b, deadline)),
+    receive(c, makeVote(1, b, deadline)),
+    receive(makeBoot(5), makeVote(1, b, deadline)),
+    receive(e, makeVote(1, a, deadline)),
+    receive(d, makeVote(1, b, deadline)),
   ]).replica;
   expect([...revoking.suspicion.votes.keys()]).toEqual([d.member]);
 });
@@ -248,14 +255,14 @@ test.each([
 ])("8.7 members submit in slot order, this one after $turnMs ms", ({ self, others, turnMs }) => {
   const agreed = agreedAt(self, others);
   const submitsAfter = (ms: number) =>
-    ms === 0 ? agreed.effects : takeAll(agreed.replica, [tick(2_001 + ms)]).effects;
+    ms === 0 ? agreed.effects : stepAll(agreed.replica, [tick(2_001 + ms)]).effects;
   const times = [0, 199, 200, 399, 400].filter((ms) => submissions(submitsAfter(ms)).length > 0);
   expect(times[0]).toBe(turnMs);
 });
 
 test("8.8 without a certificate for VOTE_FALLBACK_MS, a member votes on the chain", () => {
-  const voted = step(doubting(b), signed(voteOf(1, c, deadline))).replica;
-  const castAt = (ms: number) => ofKind(takeAll(voted, [tick(ms)]).effects, "cast-vote");
+  const voted = step(createSuspectingMember(b), signed(makeVote(1, c, deadline))).replica;
+  const castAt = (ms: number) => findEffects(stepAll(voted, [tick(ms)]).effects, "cast-vote");
   expect(castAt(4_000)).toEqual([]);
   expect(castAt(4_001)).toEqual([
     { kind: "cast-vote", mandate: 1, successor: c.member, noConfidence: true },

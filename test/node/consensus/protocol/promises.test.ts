@@ -8,37 +8,37 @@ import { noMembership } from "../../../../node/src/consensus/state/membership.ts
 import { step } from "../../../../node/src/consensus/step.ts";
 import { a, b, b2, c, d } from "../boots.ts";
 import {
-  appendOf,
-  bootOf,
-  chain,
   command,
   connect,
-  hear,
-  lastOf,
-  messagesOf,
-  ofKind,
-  prepareOf,
+  findEffects,
+  findMessages,
+  lastPosition,
+  makeAppend,
+  makeBoot,
+  makeEntries,
+  makePrepare,
+  makeRoster,
+  makeView,
+  observeView,
   propose,
+  receive,
   registered,
-  rosterOfBoots,
-  see,
-  takeAll,
+  stepAll,
   termStart,
-  viewOf,
 } from "../support.ts";
-import { serving } from "./cluster.ts";
+import { createServingCluster } from "./cluster.ts";
 
-const genesis = rosterOfBoots([a, b, c]);
-const viewIn = (inTerm: number, leader: Boot) => viewOf(genesis, inTerm, leader);
-const entries = chain([
+const genesis = makeRoster([a, b, c]);
+const viewIn = (inTerm: number, leader: Boot) => makeView(genesis, inTerm, leader);
+const entries = makeEntries([
   [3, termStart(genesis)],
   [3, command(1)],
 ]);
 
-const chunkOf = (view: ContractView): Message => ({
-  ...prepareOf(view),
+const createChunk = (view: ContractView): Message => ({
+  ...makePrepare(view),
   kind: "snapshot-chunk",
-  at: lastOf(entries),
+  at: lastPosition(entries),
   membership: noMembership,
   tree: emptyFrontier,
   offset: 0,
@@ -47,90 +47,96 @@ const chunkOf = (view: ContractView): Message => ({
 });
 
 test("4.1 a leader makes its own promise durable, then sends prepare to every connected boot", () => {
-  const before = takeAll(registered(a, viewIn(1, b), [b, c, b2, d]), [
+  const before = stepAll(registered(a, viewIn(1, b), [b, c, b2, d]), [
     { kind: "disconnected", boot: d },
   ]);
-  const { effects } = step(before.replica, see(viewIn(2, a)));
-  const asked = ofKind(effects, "send").filter(({ message }) => message.kind === "prepare");
-  expect(asked.map(({ to }) => to)).toEqual([b, c, b2]);
-  expect(new Set(asked.map(({ after }) => after))).toEqual(new Set(["durable"]));
-  expect(asked[0]?.message).toEqual(prepareOf(viewIn(2, a), { term: term(1) }));
+  const { effects } = step(before.replica, observeView(viewIn(2, a)));
+  const prepares = findEffects(effects, "send").filter(({ message }) => message.kind === "prepare");
+  expect(prepares.map(({ to }) => to)).toEqual([b, c, b2]);
+  expect(new Set(prepares.map(({ after }) => after))).toEqual(new Set(["durable"]));
+  expect(prepares[0]?.message).toEqual(makePrepare(viewIn(2, a), { term: term(1) }));
   const promised = { term: 1, leaderBootKey: a.bootKey };
   expect(effects.slice(0, 2)).toEqual([
     { kind: "persist", writes: [{ kind: "promise", promised }] },
-    asked[0],
+    prepares[0],
   ]);
 });
 
 test("4.1 a boot that becomes reachable later is sent prepare then", () => {
   const gathering = registered(a, viewIn(2, a), [b]);
-  expect(messagesOf(takeAll(gathering, connect(c)).effects, "prepare", c)).toHaveLength(1);
+  expect(findMessages(stepAll(gathering, connect(c)).effects, "prepare", c)).toHaveLength(1);
 });
 
 test("4.2 a replica whose view confirms the leader promises", () => {
   const { replica, effects } = step(
     registered(b, viewIn(2, a), [a, c]),
-    hear(a, prepareOf(viewIn(2, a))),
+    receive(a, makePrepare(viewIn(2, a))),
   );
-  expect(messagesOf(effects, "promise", a)).toHaveLength(1);
+  expect(findMessages(effects, "promise", a)).toHaveLength(1);
   expect(replica.promised).toMatchObject({ term: 2, leaderBootKey: a.bootKey });
 });
 
 test.each([
   { says: "another leader", view: viewIn(2, c) },
-  { says: "another roster", view: viewOf(rosterOfBoots([a, b, c, d]), 2, a) },
+  { says: "another roster", view: makeView(makeRoster([a, b, c, d]), 2, a) },
   { says: "a later term", view: viewIn(3, a) },
 ])("4.2 a replica whose view shows $says refuses", ({ view }) => {
-  const { replica, effects } = step(registered(b, view, [a]), hear(a, prepareOf(viewIn(2, a))));
-  expect(messagesOf(effects, "refusal", a)).toMatchObject([
+  const { replica, effects } = step(
+    registered(b, view, [a]),
+    receive(a, makePrepare(viewIn(2, a))),
+  );
+  expect(findMessages(effects, "refusal", a)).toMatchObject([
     { term: 2, reason: "not-the-leader-by-my-view" },
   ]);
   expect(replica.promised).toBeNull();
 });
 
 test("4.2 a replica whose view is behind refreshes it, and then handles the held message", () => {
-  const waiting = step(registered(b, viewIn(1, c), [a]), hear(a, prepareOf(viewIn(2, a))));
-  expect(ofKind(waiting.effects, "refresh-view")).toHaveLength(1);
-  expect(ofKind(waiting.effects, "send")).toEqual([]);
+  const waiting = step(registered(b, viewIn(1, c), [a]), receive(a, makePrepare(viewIn(2, a))));
+  expect(findEffects(waiting.effects, "refresh-view")).toHaveLength(1);
+  expect(findEffects(waiting.effects, "send")).toEqual([]);
   expect(waiting.replica.promised).toBeNull();
-  const seen = step(waiting.replica, see(viewIn(2, a)));
-  expect(messagesOf(seen.effects, "promise", a)).toHaveLength(1);
+  const seen = step(waiting.replica, observeView(viewIn(2, a)));
+  expect(findMessages(seen.effects, "promise", a)).toHaveLength(1);
 });
 
 test("4.2 entries of a mandate that the view does not show yet are held until it does", () => {
-  const append = appendOf(viewIn(3, a), { entries });
-  const waiting = step(registered(b, viewIn(2, c), [a]), hear(a, append));
+  const append = makeAppend(viewIn(3, a), { entries });
+  const waiting = step(registered(b, viewIn(2, c), [a]), receive(a, append));
   expect(waiting.replica.log.last.index).toBe(0);
-  expect(ofKind(waiting.effects, "refresh-view")).toHaveLength(1);
-  expect(step(waiting.replica, see(viewIn(3, a))).replica.log.last.index).toBe(2);
+  expect(findEffects(waiting.effects, "refresh-view")).toHaveLength(1);
+  expect(step(waiting.replica, observeView(viewIn(3, a))).replica.log.last.index).toBe(2);
 });
 
 /** A normal member that promised term 5 to `a`, and then saw `view`. */
 function boundTo5(view: ContractView) {
-  const bound = step(registered(b, viewIn(5, a), [a, c]), hear(a, prepareOf(viewIn(5, a))));
-  return step(bound.replica, see(view)).replica;
+  const bound = step(registered(b, viewIn(5, a), [a, c]), receive(a, makePrepare(viewIn(5, a))));
+  return step(bound.replica, observeView(view)).replica;
 }
 
 test("4.3 a replica that promised a higher term refuses", () => {
-  const { effects } = step(boundTo5(viewIn(4, c)), hear(c, prepareOf(viewIn(4, c))));
+  const { effects } = step(boundTo5(viewIn(4, c)), receive(c, makePrepare(viewIn(4, c))));
   const refusal = { kind: "refusal", term: 4, reason: "higher-term-promised", promisedTerm: 5 };
-  expect(messagesOf(effects, "refusal", c)).toEqual([refusal]);
-  expect(messagesOf(effects, "promise")).toEqual([]);
+  expect(findMessages(effects, "refusal", c)).toEqual([refusal]);
+  expect(findMessages(effects, "promise")).toEqual([]);
 });
 
 test("4.3 a replica that promised this term to another boot refuses", () => {
-  const { effects } = step(boundTo5(viewIn(5, a)), hear(bootOf(0, 2), prepareOf(viewIn(5, a))));
-  expect(messagesOf(effects, "refusal")).toMatchObject([{ reason: "other-boot-promised" }]);
-  expect(messagesOf(effects, "promise")).toEqual([]);
+  const { effects } = step(
+    boundTo5(viewIn(5, a)),
+    receive(makeBoot(0, 2), makePrepare(viewIn(5, a))),
+  );
+  expect(findMessages(effects, "refusal")).toMatchObject([{ reason: "other-boot-promised" }]);
+  expect(findMessages(effects, "promise")).toEqual([]);
 });
 
 test("4.3 a repeated prepare from the promised boot gets the promise again", () => {
-  const { effects } = step(boundTo5(viewIn(5, a)), hear(a, prepareOf(viewIn(5, a))));
-  expect(messagesOf(effects, "promise", a)).toHaveLength(1);
+  const { effects } = step(boundTo5(viewIn(5, a)), receive(a, makePrepare(viewIn(5, a))));
+  expect(findMessages(effects, "promise", a)).toHaveLength(1);
 });
 
 test("4.4 the promise is durable before the response is sent", () => {
-  const { effects } = step(registered(b, viewIn(2, a), [a]), hear(a, prepareOf(viewIn(2, a))));
+  const { effects } = step(registered(b, viewIn(2, a), [a]), receive(a, makePrepare(viewIn(2, a))));
   const promised = { term: 2, leaderBootKey: a.bootKey };
   expect(effects).toMatchObject([
     { kind: "persist", writes: [{ kind: "promise", promised }] },
@@ -138,62 +144,64 @@ test("4.4 the promise is durable before the response is sent", () => {
   ]);
 });
 
-const wordsOf = (view: ContractView) => [
-  { says: "prepare", message: prepareOf(view) },
-  { says: "append", message: appendOf(view, { entries }) },
-  { says: "snapshot", message: chunkOf(view) },
+const createLeaderMessages = (view: ContractView) => [
+  { says: "prepare", message: makePrepare(view) },
+  { says: "append", message: makeAppend(view, { entries }) },
+  { says: "snapshot", message: createChunk(view) },
 ];
 
-test.each(wordsOf(viewIn(4, c)))(
+test.each(createLeaderMessages(viewIn(4, c)))(
   "4.4 after a promise, a $says of a lower term is refused",
-  (word) => {
+  (row) => {
     const bound = boundTo5(viewIn(4, c));
-    const { replica, effects } = step(bound, hear(c, word.message));
-    expect(messagesOf(effects, "refusal", c)).toMatchObject([{ reason: "higher-term-promised" }]);
+    const { replica, effects } = step(bound, receive(c, row.message));
+    expect(findMessages(effects, "refusal", c)).toMatchObject([{ reason: "higher-term-promised" }]);
     expect(replica.log).toEqual(bound.log);
     expect(replica.incoming).toBeNull();
   },
 );
 
-test.each(wordsOf(viewIn(5, a)))(
+test.each(createLeaderMessages(viewIn(5, a)))(
   "4.4 after a promise, a $says of another boot is refused",
-  (word) => {
+  (row) => {
     const bound = boundTo5(viewIn(5, a));
-    const { replica, effects } = step(bound, hear(bootOf(0, 2), word.message));
-    expect(messagesOf(effects, "refusal")).toMatchObject([{ reason: "other-boot-promised" }]);
+    const { replica, effects } = step(bound, receive(makeBoot(0, 2), row.message));
+    expect(findMessages(effects, "refusal")).toMatchObject([{ reason: "other-boot-promised" }]);
     expect(replica.log).toEqual(bound.log);
     expect(replica.incoming).toBeNull();
   },
 );
 
 test.each([
-  { says: "append", message: appendOf(viewIn(3, a), { entries }) },
-  { says: "snapshot", message: chunkOf(viewIn(3, a)) },
+  { says: "append", message: makeAppend(viewIn(3, a), { entries }) },
+  { says: "snapshot", message: createChunk(viewIn(3, a)) },
 ])("4.5 accepting an $says binds like a promise, durably", ({ message }) => {
-  const { replica, effects } = step(registered(b, viewIn(3, a), [a]), hear(a, message));
-  const [first, second] = ofKind(effects, "persist").flatMap(({ writes }) => writes);
+  const { replica, effects } = step(registered(b, viewIn(3, a), [a]), receive(a, message));
+  const [first, second] = findEffects(effects, "persist").flatMap(({ writes }) => writes);
   const promised = { term: 3, leaderBootKey: a.bootKey };
   expect(first).toEqual({ kind: "promise", promised });
   expect(second?.kind).toBe(message.kind === "append" ? "entries" : "install");
-  const another = step(replica, hear(bootOf(0, 2), prepareOf(viewIn(3, a))));
-  expect(messagesOf(another.effects, "refusal")).toMatchObject([{ reason: "other-boot-promised" }]);
+  const another = step(replica, receive(makeBoot(0, 2), makePrepare(viewIn(3, a))));
+  expect(findMessages(another.effects, "refusal")).toMatchObject([
+    { reason: "other-boot-promised" },
+  ]);
 });
 
 test("4.6 a leader that follows a higher term steps down, and declines its waiting reads", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.cut(b, c);
   cluster.take(a, { kind: "read", tickets: [7] });
   cluster.show(viewIn(2, b));
-  cluster.mend(b, c);
-  cluster.take(a, hear(b, prepareOf(viewIn(2, b))));
+  cluster.heal(b, c);
+  cluster.take(a, receive(b, makePrepare(viewIn(2, b))));
   expect(cluster.replica(a).leadership).toBeNull();
   expect(cluster.replica(a).promised?.term).toBe(2);
-  expect(ofKind(cluster.effects(a), "declined")).toEqual([{ kind: "declined", tickets: [7] }]);
-  expect(ofKind(cluster.take(a, propose(1)), "declined")).toHaveLength(1);
+  expect(findEffects(cluster.effects(a), "declined")).toEqual([{ kind: "declined", tickets: [7] }]);
+  expect(findEffects(cluster.take(a, propose(1)), "declined")).toHaveLength(1);
 });
 
 test("4.6 a leader steps down when the contract names another leader, even before it promises", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.show(viewIn(2, b), a);
   expect(cluster.replica(a)).toMatchObject({ leadership: null, promised: { term: 1 } });
 });

@@ -6,102 +6,110 @@ import {
 } from "../../../../node/src/consensus/replication/reads.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, b2, c, d } from "../boots.ts";
-import { ackOf, hear, messagesOf, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
+import {
+  findEffects,
+  findMessages,
+  makeAck,
+  makeRoster,
+  makeView,
+  propose,
+  receive,
+} from "../support.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
 
 const read = (...tickets: readonly number[]) => ({ kind: "read", tickets }) as const;
-const answered = (cluster: Cluster) =>
-  ofKind(cluster.effects(a), "read-ready").map(({ tickets, index }) => ({ tickets, index }));
+const getServedReads = (cluster: Cluster) =>
+  findEffects(cluster.effects(a), "read-ready").map(({ tickets, index }) => ({ tickets, index }));
 /** The ack of B or C to the last append that it was sent. */
-const ackIn = (cluster: Cluster, round: number, changes: Parameters<typeof ackOf>[2] = {}) =>
-  ackOf(1, cluster.replica(a).log.last, { round, ...changes });
+const ackIn = (cluster: Cluster, round: number, changes: Parameters<typeof makeAck>[2] = {}) =>
+  makeAck(1, cluster.replica(a).log.last, { round, ...changes });
 
 test("9.1 a read is served once a quorum has confirmed the leader after the read arrived", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.cut(b, c);
-  const asked = cluster.take(a, read(1));
-  const [round] = messagesOf(asked, "append", b).map((append) => append.round);
+  const effects = cluster.take(a, read(1));
+  const [round] = findMessages(effects, "append", b).map((append) => append.round);
   expect(round).toBe(1);
-  cluster.take(a, hear(b, ackIn(cluster, 0)));
-  expect(answered(cluster)).toEqual([]);
-  cluster.take(a, hear(b, ackIn(cluster, 1)));
-  expect(answered(cluster)).toEqual([{ tickets: [1], index: 1 }]);
+  cluster.take(a, receive(b, ackIn(cluster, 0)));
+  expect(getServedReads(cluster)).toEqual([]);
+  cluster.take(a, receive(b, ackIn(cluster, 1)));
+  expect(getServedReads(cluster)).toEqual([{ tickets: [1], index: 1 }]);
 });
 
 test("9.1 a read uses the commit index from when it arrived", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(1));
   cluster.deliver();
   cluster.cut(b, c);
   cluster.take(a, read(1));
   cluster.take(a, propose(2));
   const { last } = cluster.replica(a).log;
-  cluster.take(a, hear(c, ackOf(1, last, { round: 0 })));
+  cluster.take(a, receive(c, makeAck(1, last, { round: 0 })));
   expect(cluster.replica(a).commitIndex).toBe(3);
-  cluster.take(a, hear(c, ackOf(1, last, { round: 1 })));
-  expect(answered(cluster)).toEqual([{ tickets: [1], index: 2 }]);
+  cluster.take(a, receive(c, makeAck(1, last, { round: 1 })));
+  expect(getServedReads(cluster)).toEqual([{ tickets: [1], index: 2 }]);
 });
 
 test("9.1 acks that do not count confirm nothing", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(a, { kind: "connected", boot: b2 });
   cluster.cut(b, c);
   cluster.take(a, read(1));
-  cluster.take(a, hear(b2, ackIn(cluster, 1)));
-  cluster.take(a, hear(b, ackIn(cluster, 1, { status: "recovering" })));
-  expect(answered(cluster)).toEqual([]);
-  cluster.take(a, hear(c, ackIn(cluster, 1)));
-  expect(answered(cluster)).toHaveLength(1);
+  cluster.take(a, receive(b2, ackIn(cluster, 1)));
+  cluster.take(a, receive(b, ackIn(cluster, 1, { status: "recovering" })));
+  expect(getServedReads(cluster)).toEqual([]);
+  cluster.take(a, receive(c, ackIn(cluster, 1)));
+  expect(getServedReads(cluster)).toHaveLength(1);
 });
 
 test("9.1 a deposed leader serves no reads", () => {
-  const cluster = serving([a, b, c]);
-  cluster.show(viewOf(rosterOfBoots([a, b, c]), 2, b), b, c);
+  const cluster = createServingCluster([a, b, c]);
+  cluster.show(makeView(makeRoster([a, b, c]), 2, b), b, c);
   cluster.deliver();
   expect(cluster.replica(b).leadership?.stage).toBe("active");
   cluster.forget();
   cluster.take(a, read(1));
   cluster.deliver();
-  cluster.show(viewOf(rosterOfBoots([a, b, c]), 2, b), a);
-  expect(answered(cluster)).toEqual([]);
-  expect(ofKind(cluster.effects(a), "declined")).toEqual([{ kind: "declined", tickets: [1] }]);
+  cluster.show(makeView(makeRoster([a, b, c]), 2, b), a);
+  expect(getServedReads(cluster)).toEqual([]);
+  expect(findEffects(cluster.effects(a), "declined")).toEqual([{ kind: "declined", tickets: [1] }]);
 });
 
 test("9.2 reads that arrive during a round share the next one", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.cut(b, c);
   cluster.take(a, read(1));
   const later = [...cluster.take(a, read(2)), ...cluster.take(a, read(3))];
-  expect(messagesOf(later, "append")).toEqual([]);
-  const next = cluster.take(a, hear(b, ackIn(cluster, 1)));
-  expect(answered(cluster)).toEqual([{ tickets: [1], index: 1 }]);
-  expect(messagesOf(next, "append", b).at(-1)?.round).toBe(2);
-  cluster.take(a, hear(c, ackIn(cluster, 1)));
-  expect(answered(cluster)).toHaveLength(1);
-  cluster.take(a, hear(c, ackIn(cluster, 2)));
-  expect(answered(cluster)).toEqual([
+  expect(findMessages(later, "append")).toEqual([]);
+  const next = cluster.take(a, receive(b, ackIn(cluster, 1)));
+  expect(getServedReads(cluster)).toEqual([{ tickets: [1], index: 1 }]);
+  expect(findMessages(next, "append", b).at(-1)?.round).toBe(2);
+  cluster.take(a, receive(c, ackIn(cluster, 1)));
+  expect(getServedReads(cluster)).toHaveLength(1);
+  cluster.take(a, receive(c, ackIn(cluster, 2)));
+  expect(getServedReads(cluster)).toEqual([
     { tickets: [1], index: 1 },
     { tickets: [2, 3], index: 1 },
   ]);
 });
 
 test("9.2 acks from before a read do not confirm it", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.pass(500);
   cluster.cut(b, c);
   cluster.take(a, read(1));
   cluster.pass(50);
-  expect(answered(cluster)).toEqual([]);
+  expect(getServedReads(cluster)).toEqual([]);
 });
 
 test("9.2 a sole member confirms itself", () => {
-  const cluster = serving([a]);
+  const cluster = createServingCluster([a]);
   cluster.take(a, read(1));
-  expect(answered(cluster)).toEqual([{ tickets: [1], index: 1 }]);
+  expect(getServedReads(cluster)).toEqual([{ tickets: [1], index: 1 }]);
 });
 
 test("9.3 a follower's confirmation is enough where it and the leader are a quorum", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(1));
   cluster.deliver();
   cluster.take(a, propose(2));
@@ -110,11 +118,11 @@ test("9.3 a follower's confirmation is enough where it and the leader are a quor
 });
 
 test("9.3 a follower's confirmation is not enough among four members", () => {
-  expect(confirmedReadIndex(serving([a, b, c, d]).replica(a), b, term(1))).toBeNull();
+  expect(confirmedReadIndex(createServingCluster([a, b, c, d]).replica(a), b, term(1))).toBeNull();
 });
 
 test("9.3 a follower's confirmation counts only from a valid boot, in the leader's term, and at an active leader", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const leader = cluster.replica(a);
   expect(confirmedReadIndex(leader, b, undefined)).toBeNull();
   expect(confirmedReadIndex(leader, b, term(2))).toBeNull();
@@ -125,7 +133,7 @@ test("9.3 a follower's confirmation counts only from a valid boot, in the leader
 });
 
 test("9.3 a follower confirms nothing while it recovers, or after it has promised a later term", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const follower = cluster.replica(c);
   expect(termToConfirm(follower, a)).toBe(1);
   expect(termToConfirm(follower, b)).toBeUndefined();

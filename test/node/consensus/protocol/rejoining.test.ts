@@ -4,66 +4,66 @@ import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { a, a2, b, b2, b3, c, c2, d } from "../boots.ts";
 import {
-  appendOf,
-  chain,
   command,
-  hear,
-  lastOf,
-  messagesOf,
-  ofKind,
-  prepareOf,
+  findEffects,
+  findMessages,
+  lastPosition,
+  makeAppend,
+  makeEntries,
+  makePrepare,
+  makeRoster,
+  makeView,
   propose,
+  receive,
   registered,
   restarted,
-  rosterOfBoots,
-  takeAll,
+  stepAll,
   termStart,
   tick,
-  viewOf,
 } from "../support.ts";
-import { serving } from "./cluster.ts";
+import { createServingCluster } from "./cluster.ts";
 
-const roster = rosterOfBoots([a, b, c]);
-const view = viewOf(roster, 4, a);
-const entries = chain([
+const roster = makeRoster([a, b, c]);
+const view = makeView(roster, 4, a);
+const entries = makeEntries([
   [4, termStart(roster)],
   [4, command(1)],
 ]);
-const rejoinOf = (one: typeof b2) => ({ kind: "rejoin", ...one }) as const;
+const createRejoin = (one: typeof b2) => ({ kind: "rejoin", ...one }) as const;
 const request = { kind: "rejoin-request", term: term(1) } as const;
 
 test("7.1 a recovering boot accepts entries", () => {
   const blank = restarted(b2, {}, view, [a]);
-  const { replica, effects } = step(blank, hear(a, appendOf(view, { entries })));
-  expect(replica).toMatchObject({ status: "recovering", log: { last: lastOf(entries) } });
-  expect(messagesOf(effects, "ack", a)).toMatchObject([{ status: "recovering", matchIndex: 2 }]);
+  const { replica, effects } = step(blank, receive(a, makeAppend(view, { entries })));
+  expect(replica).toMatchObject({ status: "recovering", log: { last: lastPosition(entries) } });
+  expect(findMessages(effects, "ack", a)).toMatchObject([{ status: "recovering", matchIndex: 2 }]);
 });
 
 test("7.1 a recovering boot accepts entries from any leader that the promise on its disk allows", () => {
   const promised = { term: term(5), leaderBootKey: a.bootKey };
-  for (const [inTerm, leader, isTaken] of [
+  for (const [inTerm, leader, isAccepted] of [
     [4, a, false],
     [5, a, true],
     [5, a2, false],
     [6, a2, true],
   ] as const) {
     const bound = restarted(b2, { promised }, view, [a, a2]);
-    const word = appendOf(view, { term: term(inTerm), entries });
-    const { log } = step(bound, hear(leader, word)).replica;
-    expect(log.last.index, `${inTerm}`).toBe(isTaken ? 2 : 0);
+    const append = makeAppend(view, { term: term(inTerm), entries });
+    const { log } = step(bound, receive(leader, append)).replica;
+    expect(log.last.index, `${inTerm}`).toBe(isAccepted ? 2 : 0);
   }
 });
 
 test("7.2 a recovering boot does not promise", () => {
   const blank = restarted(b2, { entries }, view, [a]);
-  const { replica, effects } = step(blank, hear(a, prepareOf(view)));
-  expect(messagesOf(effects, "promise")).toEqual([]);
-  expect(messagesOf(effects, "refusal", a)).toMatchObject([{ reason: "recovering" }]);
+  const { replica, effects } = step(blank, receive(a, makePrepare(view)));
+  expect(findMessages(effects, "promise")).toEqual([]);
+  expect(findMessages(effects, "refusal", a)).toMatchObject([{ reason: "recovering" }]);
   expect(replica.promised).toBeNull();
 });
 
 test("7.2 a recovering boot does not count towards a quorum", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const disk = cluster.crash(b);
   cluster.cut(c);
   cluster.start(b2, disk);
@@ -76,38 +76,41 @@ test("7.2 a recovering boot does not count towards a quorum", () => {
 
 test("7.3 a recovering boot repeats its rejoin request to the active leader until its key is in the log", () => {
   const blank = restarted(b2, {}, view, [a]);
-  const word = hear(a, appendOf(view));
-  const asked = step(blank, word);
-  expect(messagesOf(asked.effects, "rejoin-request", a)).toEqual([
+  const append = receive(a, makeAppend(view));
+  const requested = step(blank, append);
+  expect(findMessages(requested.effects, "rejoin-request", a)).toEqual([
     { kind: "rejoin-request", term: 4 },
   ]);
-  const soon = takeAll(asked.replica, [tick(199), word]);
-  expect(messagesOf(soon.effects, "rejoin-request")).toEqual([]);
-  const again = takeAll(soon.replica, [tick(200), word]);
-  expect(messagesOf(again.effects, "rejoin-request", a)).toHaveLength(1);
+  const soon = stepAll(requested.replica, [tick(199), append]);
+  expect(findMessages(soon.effects, "rejoin-request")).toEqual([]);
+  const again = stepAll(soon.replica, [tick(200), append]);
+  expect(findMessages(again.effects, "rejoin-request", a)).toHaveLength(1);
 
-  const logged = [...entries, ...chain([[4, rejoinOf(b2)]], lastOf(entries))];
-  const there = takeAll(again.replica, [tick(500), hear(a, appendOf(view, { entries: logged }))]);
-  const later = takeAll(there.replica, [tick(900), word]);
-  expect(messagesOf(later.effects, "rejoin-request")).toEqual([]);
+  const logged = [...entries, ...makeEntries([[4, createRejoin(b2)]], lastPosition(entries))];
+  const withRejoin = stepAll(again.replica, [
+    tick(500),
+    receive(a, makeAppend(view, { entries: logged })),
+  ]);
+  const later = stepAll(withRejoin.replica, [tick(900), append]);
+  expect(findMessages(later.effects, "rejoin-request")).toEqual([]);
 });
 
 test("7.3 a leader that is not active gets no rejoin request", () => {
   const blank = restarted(b2, {}, view, [a]);
-  const { effects } = step(blank, hear(a, appendOf(view, { active: false })));
-  expect(messagesOf(effects, "rejoin-request")).toEqual([]);
+  const { effects } = step(blank, receive(a, makeAppend(view, { active: false })));
+  expect(findMessages(effects, "rejoin-request")).toEqual([]);
 });
 
 test("7.3 the leader logs the key of the channel that the request came on", () => {
-  const cluster = serving([a, b, c]);
-  cluster.take(a, hear(b2, request));
-  expect(cluster.replica(a).log.shared.at(-1)?.body).toEqual(rejoinOf(b2));
+  const cluster = createServingCluster([a, b, c]);
+  cluster.take(a, receive(b2, request));
+  expect(cluster.replica(a).log.shared.at(-1)?.body).toEqual(createRejoin(b2));
 });
 
 test("7.3 a leader that restarted logs its own key once it is active", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.start(a2, cluster.crash(a));
-  cluster.show(viewOf(roster, 2, a));
+  cluster.show(makeView(roster, 2, a));
   cluster.deliver();
   const bodies = cluster.replica(a2).log.shared.map(({ body }) => body);
   expect(bodies.slice(1)).toEqual([termStart(roster), { kind: "rejoin", ...a2 }]);
@@ -115,21 +118,21 @@ test("7.3 a leader that restarted logs its own key once it is active", () => {
 });
 
 test("7.4 the leader ignores a key that the log has named before", () => {
-  const cluster = serving([a, b, c]);
-  cluster.take(a, hear(b2, request));
+  const cluster = createServingCluster([a, b, c]);
+  cluster.take(a, receive(b2, request));
   const { last } = cluster.replica(a).log;
-  cluster.take(a, hear(b2, request), hear(b, request));
+  cluster.take(a, receive(b2, request), receive(b, request));
   expect(cluster.replica(a).log.last).toEqual(last);
 });
 
 test("7.4 the leader ignores rejoin requests from non-members and for another term", () => {
-  const cluster = serving([a, b, c]);
-  cluster.take(a, hear(d, request), hear(b2, { ...request, term: term(2) }));
+  const cluster = createServingCluster([a, b, c]);
+  cluster.take(a, receive(d, request), receive(b2, { ...request, term: term(2) }));
   expect(cluster.replica(a).log.last.index).toBe(1);
 });
 
 test("7.5 a rejoin is committed by a quorum without that boot", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const disk = cluster.crash(c);
   cluster.cut(b);
   cluster.start(c2, disk);
@@ -137,61 +140,61 @@ test("7.5 a rejoin is committed by a quorum without that boot", () => {
   expect(cluster.replica(c2).membership.named.has(c2.bootKey)).toBe(true);
   expect(cluster.replica(a).commitIndex).toBe(1);
   expect(cluster.replica(c2).status).toBe("recovering");
-  cluster.mend(b);
+  cluster.heal(b);
   cluster.pass(200);
   expect(cluster.replica(a).commitIndex).toBe(2);
   expect(cluster.replica(c2).status).toBe("normal");
 });
 
 test("7.5 a boot reports being normal only after its leader has sent the commit index", () => {
-  const logged = [...entries, ...chain([[4, rejoinOf(b2)]], lastOf(entries))];
-  const word = appendOf(view, { entries: logged, commitIndex: 2 });
-  const holding = step(restarted(b2, {}, view, [a]), hear(a, word));
-  expect(messagesOf(holding.effects, "ack")).toMatchObject([
+  const logged = [...entries, ...makeEntries([[4, createRejoin(b2)]], lastPosition(entries))];
+  const append = makeAppend(view, { entries: logged, commitIndex: 2 });
+  const holding = step(restarted(b2, {}, view, [a]), receive(a, append));
+  expect(findMessages(holding.effects, "ack")).toMatchObject([
     { status: "recovering", matchIndex: 3 },
   ]);
-  const previous = lastOf(logged);
-  const told = step(holding.replica, hear(a, appendOf(view, { previous, commitIndex: 3 })));
-  expect(told.replica.status).toBe("normal");
-  expect(messagesOf(told.effects, "ack")).toMatchObject([{ status: "normal" }]);
+  const previous = lastPosition(logged);
+  const updated = step(holding.replica, receive(a, makeAppend(view, { previous, commitIndex: 3 })));
+  expect(updated.replica.status).toBe("normal");
+  expect(findMessages(updated.effects, "ack")).toMatchObject([{ status: "normal" }]);
 });
 
 test("7.5 a boot is not normal before it holds the entry, however far the commit index is", () => {
-  const early = appendOf(view, { entries, commitIndex: 9 });
-  expect(step(restarted(b2, {}, view, [a]), hear(a, early)).replica.status).toBe("recovering");
+  const early = makeAppend(view, { entries, commitIndex: 9 });
+  expect(step(restarted(b2, {}, view, [a]), receive(a, early)).replica.status).toBe("recovering");
 });
 
 test("7.5 a boot is not normal if a later rejoin has replaced its own", () => {
-  const both = chain(
+  const both = makeEntries(
     [
-      [4, rejoinOf(b2)],
-      [4, rejoinOf(b3)],
+      [4, createRejoin(b2)],
+      [4, createRejoin(b3)],
     ],
-    lastOf(entries),
+    lastPosition(entries),
   );
   const statusAt = (commitIndex: number) => {
-    const word = appendOf(view, { entries: [...entries, ...both], commitIndex });
-    return step(restarted(b2, {}, view, [a]), hear(a, word)).replica.status;
+    const append = makeAppend(view, { entries: [...entries, ...both], commitIndex });
+    return step(restarted(b2, {}, view, [a]), receive(a, append)).replica.status;
   };
   expect([3, 4].map(statusAt)).toEqual(["recovering", "recovering"]);
 });
 
 test("7.6 a boot halts when its replacement is committed", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.cut(c);
   cluster.start(c2);
   cluster.pass(500);
   expect(cluster.replica(c2).status).toBe("normal");
-  cluster.mend(c);
+  cluster.heal(c);
   cluster.pass(200);
-  expect(ofKind(cluster.effects(c), "halt")).toMatchObject([{ reason: "replaced" }]);
+  expect(findEffects(cluster.effects(c), "halt")).toMatchObject([{ reason: "replaced" }]);
 });
 
 test("7.6 an uncommitted rejoin of another boot halts no boot", () => {
-  const logged = [...entries, ...chain([[4, rejoinOf(c2)]], lastOf(entries))];
+  const logged = [...entries, ...makeEntries([[4, createRejoin(c2)]], lastPosition(entries))];
   const haltsAt = (commitIndex: number) => {
-    const word = appendOf(view, { entries: logged, commitIndex });
-    return ofKind(step(registered(c, view, [a]), hear(a, word)).effects, "halt").length;
+    const append = makeAppend(view, { entries: logged, commitIndex });
+    return findEffects(step(registered(c, view, [a]), receive(a, append)).effects, "halt").length;
   };
   expect([1, 2, 3].map(haltsAt)).toEqual([0, 0, 1]);
 });

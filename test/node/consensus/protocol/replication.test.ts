@@ -7,32 +7,32 @@ import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { a, a2, b, c } from "../boots.ts";
 import {
-  ackOf,
-  appendOf,
-  bootOf,
-  chain,
   command,
-  hear,
-  lastOf,
-  messagesOf,
-  ofKind,
-  promiseOf,
+  findEffects,
+  findMessages,
+  lastPosition,
+  makeAck,
+  makeAppend,
+  makeBoot,
+  makeEntries,
+  makePromise,
+  makeRoster,
+  makeView,
+  observeView,
   propose,
+  receive,
   registered,
   restarted,
-  rosterOfBoots,
-  see,
-  synced,
-  takeAll,
+  stepAll,
+  syncDisk,
   termStart,
-  viewOf,
 } from "../support.ts";
-import { serving } from "./cluster.ts";
+import { createServingCluster } from "./cluster.ts";
 
-const roster = rosterOfBoots([a, b, c]);
-const view = viewOf(roster, 1, a);
+const roster = makeRoster([a, b, c]);
+const view = makeView(roster, 1, a);
 const start = termStart(roster);
-const entries = chain([
+const entries = makeEntries([
   [1, start],
   [1, command(1)],
   [1, command(2)],
@@ -40,57 +40,57 @@ const entries = chain([
 const upTo = (index: number) => entries.slice(0, index);
 
 /** A follower of A in term 1 that holds the first `count` of `entries`. */
-function holding(count: number, committed = 0): Replica {
-  const word = appendOf(view, { entries: upTo(count), commitIndex: committed });
-  return step(registered(b, view, [a, c]), hear(a, word)).replica;
+function createFollower(count: number, committed = 0): Replica {
+  const append = makeAppend(view, { entries: upTo(count), commitIndex: committed });
+  return step(registered(b, view, [a, c]), receive(a, append)).replica;
 }
 
 test("5.1 a matching append gets an ack with the new match index", () => {
-  const word = { previous: lastOf(upTo(1)), entries: entries.slice(1), round: 7 };
-  const { replica, effects } = step(holding(1), hear(a, appendOf(view, word)));
+  const append = { previous: lastPosition(upTo(1)), entries: entries.slice(1), round: 7 };
+  const { replica, effects } = step(createFollower(1), receive(a, makeAppend(view, append)));
   expect(replica.log.shared).toEqual(entries);
-  const { index, hash: matchHash } = lastOf(entries);
-  expect(messagesOf(effects, "ack", a)).toEqual([
+  const { index, hash: matchHash } = lastPosition(entries);
+  expect(findMessages(effects, "ack", a)).toEqual([
     { kind: "ack", term: 1, status: "normal", matchIndex: index, matchHash, round: 7 },
   ]);
 });
 
 test("5.1 an append past the end of the log is rejected with the last index as a hint", () => {
-  const word = { previous: lastOf(entries), entries: [], round: 7 };
-  const { effects } = step(holding(1), hear(a, appendOf(view, word)));
-  expect(messagesOf(effects, "reject", a)).toEqual([
+  const append = { previous: lastPosition(entries), entries: [], round: 7 };
+  const { effects } = step(createFollower(1), receive(a, makeAppend(view, append)));
+  expect(findMessages(effects, "reject", a)).toEqual([
     { kind: "reject", term: 1, status: "normal", hint: 1, round: 7 },
   ]);
-  expect(messagesOf(effects, "ack")).toEqual([]);
+  expect(findMessages(effects, "ack")).toEqual([]);
 });
 
 test("5.1 a position matches by its hash, not by its index and term", () => {
-  const previous = { ...lastOf(upTo(2)), hash: hash("ab".repeat(32)) };
-  const held = holding(2, 1);
-  const { replica, effects } = step(held, hear(a, appendOf(view, { previous })));
-  expect(messagesOf(effects, "reject", a)).toMatchObject([{ hint: 1 }]);
+  const previous = { ...lastPosition(upTo(2)), hash: hash("ab".repeat(32)) };
+  const held = createFollower(2, 1);
+  const { replica, effects } = step(held, receive(a, makeAppend(view, { previous })));
+  expect(findMessages(effects, "reject", a)).toMatchObject([{ hint: 1 }]);
   expect(replica.log).toEqual(held.log);
 });
 
 test("5.1 the leader backs up to the hint of a reject, and ignores an ack with another hash", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.cut(b, c);
   cluster.take(a, propose(1), propose(2));
   const reject = { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 } as const;
-  const back = cluster.take(a, hear(b, reject));
-  expect(messagesOf(back, "append", b)).toMatchObject([
+  const back = cluster.take(a, receive(b, reject));
+  expect(findMessages(back, "append", b)).toMatchObject([
     { previous: { index: 1 }, entries: [{ index: 2 }, { index: 3 }] },
   ]);
   const { log } = cluster.replica(a);
-  cluster.take(a, hear(b, ackOf(1, { ...log.last, hash: hash("ab".repeat(32)) })));
+  cluster.take(a, receive(b, makeAck(1, { ...log.last, hash: hash("ab".repeat(32)) })));
   expect(cluster.replica(a).commitIndex).toBe(1);
-  cluster.take(a, hear(b, ackOf(1, log.last)));
+  cluster.take(a, receive(b, makeAck(1, log.last)));
   expect(cluster.replica(a).commitIndex).toBe(3);
 });
 
 test("5.2 entries are durable before the ack is sent", () => {
-  const { effects } = step(registered(b, view, [a]), hear(a, appendOf(view, { entries })));
-  const writes = ofKind(effects, "persist").flatMap((persist) => persist.writes);
+  const { effects } = step(registered(b, view, [a]), receive(a, makeAppend(view, { entries })));
+  const writes = findEffects(effects, "persist").flatMap((persist) => persist.writes);
   expect(writes.at(-1)).toEqual({ kind: "entries", after: 0, entries });
   const ack = effects.findIndex((one) => one.kind === "send" && one.message.kind === "ack");
   expect(effects[ack]).toMatchObject({ after: "durable" });
@@ -98,7 +98,7 @@ test("5.2 entries are durable before the ack is sent", () => {
 });
 
 test("5.2 the leader sends entries before they are on its own disk, and counts itself only afterwards", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.holdDisk(a);
   cluster.cut(c);
   cluster.take(a, propose(1), propose(2));
@@ -110,7 +110,7 @@ test("5.2 the leader sends entries before they are on its own disk, and counts i
 });
 
 test("5.2 a quorum without the leader's disk commits as well", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.holdDisk(a);
   cluster.take(a, propose(1));
   cluster.deliver();
@@ -119,146 +119,159 @@ test("5.2 a quorum without the leader's disk commits as well", () => {
 
 /** A leads term 2. It holds entries of term 1 that are not known to be committed. */
 function startingIn2(): Replica {
-  const second = viewOf(roster, 2, a);
-  const before = viewOf(roster, 1, b);
-  const word = appendOf(before, { entries });
-  const followed = takeAll(registered(a, before, [b, c]), [hear(b, word), see(second)]).replica;
-  const promise = promiseOf(second, { last: lastOf(upTo(1)) });
-  return synced(step(synced(followed).replica, hear(b, promise)).replica).replica;
+  const second = makeView(roster, 2, a);
+  const before = makeView(roster, 1, b);
+  const append = makeAppend(before, { entries });
+  const followed = stepAll(registered(a, before, [b, c]), [
+    receive(b, append),
+    observeView(second),
+  ]).replica;
+  const promise = makePromise(second, { last: lastPosition(upTo(1)) });
+  return syncDisk(step(syncDisk(followed).replica, receive(b, promise)).replica).replica;
 }
 
 test("5.3 entries of an earlier term are committed only along with one of the leader's own", () => {
   const leader = startingIn2();
   expect(leader.log.last).toMatchObject({ index: 4, term: 2 });
-  const held = takeAll(leader, [
-    hear(b, ackOf(2, lastOf(entries))),
-    hear(c, ackOf(2, lastOf(entries))),
+  const held = stepAll(leader, [
+    receive(b, makeAck(2, lastPosition(entries))),
+    receive(c, makeAck(2, lastPosition(entries))),
   ]);
   expect(held.replica.commitIndex).toBe(0);
-  const own = step(held.replica, hear(b, ackOf(2, leader.log.last)));
+  const own = step(held.replica, receive(b, makeAck(2, leader.log.last)));
   expect(own.replica.commitIndex).toBe(4);
-  const [committed] = ofKind(own.effects, "commit");
+  const [committed] = findEffects(own.effects, "commit");
   expect(committed?.entries).toEqual(leader.log.shared.slice(0, 4));
 });
 
 test("5.3 an index that no quorum holds is not committed", () => {
   const leader = startingIn2();
   expect(leader.commitIndex).toBe(0);
-  expect(step(leader, hear(b, ackOf(2, lastOf(upTo(2))))).replica.commitIndex).toBe(0);
+  expect(step(leader, receive(b, makeAck(2, lastPosition(upTo(2))))).replica.commitIndex).toBe(0);
 });
 
 test("5.4 the ack of a boot that is recovering does not count", () => {
   const leader = startingIn2();
-  const recovering = ackOf(2, leader.log.last, { status: "recovering" });
-  expect(step(leader, hear(b, recovering)).replica.commitIndex).toBe(0);
+  const recovering = makeAck(2, leader.log.last, { status: "recovering" });
+  expect(step(leader, receive(b, recovering)).replica.commitIndex).toBe(0);
 });
 
 test("5.4 the ack of a boot that the log does not name does not count", () => {
-  const leader = takeAll(startingIn2(), [{ kind: "connected", boot: bootOf(1, 2) }]).replica;
-  const ack = ackOf(2, leader.log.last);
-  expect(step(leader, hear(bootOf(1, 2), ack)).replica.commitIndex).toBe(0);
-  expect(step(leader, hear(b, ack)).replica.commitIndex).toBe(4);
+  const leader = stepAll(startingIn2(), [{ kind: "connected", boot: makeBoot(1, 2) }]).replica;
+  const ack = makeAck(2, leader.log.last);
+  expect(step(leader, receive(makeBoot(1, 2), ack)).replica.commitIndex).toBe(0);
+  expect(step(leader, receive(b, ack)).replica.commitIndex).toBe(4);
 });
 
 test("5.4 the ack of a boot that the log has replaced does not count", () => {
-  const rejoin = chain([[1, { kind: "rejoin", ...bootOf(1, 2) }]], lastOf(entries));
-  const second = viewOf(roster, 2, a);
-  const before = viewOf(roster, 1, c);
-  const word = appendOf(before, { entries: [...entries, ...rejoin] });
-  const followed = takeAll(registered(a, before, [b, c]), [hear(c, word), see(second)]).replica;
+  const rejoin = makeEntries([[1, { kind: "rejoin", ...makeBoot(1, 2) }]], lastPosition(entries));
+  const second = makeView(roster, 2, a);
+  const before = makeView(roster, 1, c);
+  const append = makeAppend(before, { entries: [...entries, ...rejoin] });
+  const followed = stepAll(registered(a, before, [b, c]), [
+    receive(c, append),
+    observeView(second),
+  ]).replica;
   const started = step(
-    synced(followed).replica,
-    hear(c, promiseOf(second, { last: lastOf(entries) })),
+    syncDisk(followed).replica,
+    receive(c, makePromise(second, { last: lastPosition(entries) })),
   );
-  const leader = synced(started.replica).replica;
+  const leader = syncDisk(started.replica).replica;
   expect(leader.leadership?.stage).toBe("starting");
-  expect(step(leader, hear(b, ackOf(2, leader.log.last))).replica.commitIndex).toBe(0);
+  expect(step(leader, receive(b, makeAck(2, leader.log.last))).replica.commitIndex).toBe(0);
 });
 
 test("5.4 a leader counts itself only if its boot is valid and normal", () => {
-  const second = viewOf(roster, 2, a);
+  const second = makeView(roster, 2, a);
   const again = restarted(a2, { entries }, second, [b, c]);
-  const promise = promiseOf(second, { last: lastOf(entries) });
-  const leader = synced(takeAll(again, [hear(b, promise), hear(c, promise)]).replica).replica;
-  const one = step(leader, hear(b, ackOf(2, leader.log.last))).replica;
+  const promise = makePromise(second, { last: lastPosition(entries) });
+  const leader = syncDisk(
+    stepAll(again, [receive(b, promise), receive(c, promise)]).replica,
+  ).replica;
+  const one = step(leader, receive(b, makeAck(2, leader.log.last))).replica;
   expect(one.commitIndex).toBe(0);
-  expect(step(one, hear(c, ackOf(2, leader.log.last))).replica.commitIndex).toBe(4);
+  expect(step(one, receive(c, makeAck(2, leader.log.last))).replica.commitIndex).toBe(4);
 });
 
 test("5.5 entries that the leader has too are never dropped", () => {
-  const { replica, effects } = step(holding(3), hear(a, appendOf(view, { entries: upTo(2) })));
-  expect(replica.log.last).toEqual(lastOf(entries));
-  expect(ofKind(effects, "persist")).toEqual([]);
-  expect(messagesOf(effects, "ack")).toMatchObject([{ matchIndex: 2 }]);
+  const { replica, effects } = step(
+    createFollower(3),
+    receive(a, makeAppend(view, { entries: upTo(2) })),
+  );
+  expect(replica.log.last).toEqual(lastPosition(entries));
+  expect(findEffects(effects, "persist")).toEqual([]);
+  expect(findMessages(effects, "ack")).toMatchObject([{ matchIndex: 2 }]);
 });
 
 test("5.5 a real conflict truncates the log from there", () => {
-  const other = chain([[1, command(9)]], lastOf(upTo(1)));
-  const word = { previous: lastOf(upTo(1)), entries: other };
-  const { replica, effects } = step(holding(3), hear(a, appendOf(view, word)));
-  expect(replica.log.last).toEqual(lastOf(other));
-  expect(ofKind(effects, "persist")).toMatchObject([{ writes: [{ after: 1, entries: other }] }]);
+  const other = makeEntries([[1, command(9)]], lastPosition(upTo(1)));
+  const append = { previous: lastPosition(upTo(1)), entries: other };
+  const { replica, effects } = step(createFollower(3), receive(a, makeAppend(view, append)));
+  expect(replica.log.last).toEqual(lastPosition(other));
+  expect(findEffects(effects, "persist")).toMatchObject([
+    { writes: [{ after: 1, entries: other }] },
+  ]);
 });
 
 test.each([
-  { at: "behind", previous: lastOf(upTo(1)) },
+  { at: "behind", previous: lastPosition(upTo(1)) },
   { at: "at the beginning of", previous: origin },
 ])(
   "5.6 a truncation below the commit index, by an append $at the log, halts the replica",
-  (word) => {
+  (append) => {
     const others: readonly Entry[] =
-      word.previous.index === 0
-        ? chain([[1, command(9)]])
-        : chain([[1, command(9)]], lastOf(upTo(1)));
-    const held = holding(3, 2);
-    const message = appendOf(view, { previous: word.previous, entries: others });
-    const { replica, effects } = step(held, hear(a, message));
-    const [halt] = ofKind(effects, "halt");
+      append.previous.index === 0
+        ? makeEntries([[1, command(9)]])
+        : makeEntries([[1, command(9)]], lastPosition(upTo(1)));
+    const held = createFollower(3, 2);
+    const message = makeAppend(view, { previous: append.previous, entries: others });
+    const { replica, effects } = step(held, receive(a, message));
+    const [halt] = findEffects(effects, "halt");
     expect(halt?.reason).toBe("invariant");
     expect(halt?.detail).toContain(`index ${others[0]?.index}`);
     expect(halt?.detail).toContain("commit index 2");
     expect(replica.log).toEqual(held.log);
-    expect(ofKind(effects, "persist")).toEqual([]);
+    expect(findEffects(effects, "persist")).toEqual([]);
   },
 );
 
 test("5.6 a leader whose log differs at a committed index halts the replica", () => {
-  const previous = { ...lastOf(upTo(2)), hash: hash("ab".repeat(32)) };
-  const { effects } = step(holding(3, 2), hear(a, appendOf(view, { previous })));
-  expect(ofKind(effects, "halt")).toMatchObject([{ reason: "invariant" }]);
+  const previous = { ...lastPosition(upTo(2)), hash: hash("ab".repeat(32)) };
+  const { effects } = step(createFollower(3, 2), receive(a, makeAppend(view, { previous })));
+  expect(findEffects(effects, "halt")).toMatchObject([{ reason: "invariant" }]);
 });
 
 test("5.6 the entry right after the commit index may still be truncated", () => {
-  const other = chain([[1, command(9)]], lastOf(upTo(2)));
-  const word = { previous: lastOf(upTo(2)), entries: other };
-  const { replica, effects } = step(holding(3, 2), hear(a, appendOf(view, word)));
-  expect(ofKind(effects, "halt")).toEqual([]);
-  expect(replica.log.last).toEqual(lastOf(other));
+  const other = makeEntries([[1, command(9)]], lastPosition(upTo(2)));
+  const append = { previous: lastPosition(upTo(2)), entries: other };
+  const { replica, effects } = step(createFollower(3, 2), receive(a, makeAppend(view, append)));
+  expect(findEffects(effects, "halt")).toEqual([]);
+  expect(replica.log.last).toEqual(lastPosition(other));
 });
 
 test("5.7 batches are pipelined up to a limit, and the rest is sent after the next ack", () => {
-  const cluster = serving([a, b, c], { batchesInFlightMax: 2 });
+  const cluster = createServingCluster([a, b, c], { batchesInFlightMax: 2 });
   const sent = [1, 2, 3, 4].flatMap((byte) =>
-    messagesOf(cluster.take(a, propose(byte)), "append", b).map((message) =>
+    findMessages(cluster.take(a, propose(byte)), "append", b).map((message) =>
       message.entries.map(({ index }) => index),
     ),
   );
   expect(sent).toEqual([[2], [3]]);
   const second = cluster.replica(a).log.shared[1];
-  const acked = cluster.take(a, hear(b, ackOf(1, lastOf(second ? [second] : []))));
-  const [batch] = messagesOf(acked, "append", b).filter(({ entries: some }) => some.length > 0);
+  const acked = cluster.take(a, receive(b, makeAck(1, lastPosition(second ? [second] : []))));
+  const [batch] = findMessages(acked, "append", b).filter(({ entries: some }) => some.length > 0);
   expect(batch?.entries.map(({ index }) => index)).toEqual([4, 5]);
 });
 
 test("5.9 followers learn at once that the last entry is committed, and of earlier commits with the next append", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(1), propose(2));
   cluster.forget();
   cluster.deliver();
   // No time has passed, so there was no heartbeat.
   expect([a, b, c].map((each) => cluster.replica(each).commitIndex)).toEqual([3, 3, 3]);
-  const told = messagesOf(cluster.effects(a), "append", b);
-  expect(told.map(({ entries: some, commitIndex }) => [some.length, commitIndex])).toEqual([
+  const appends = findMessages(cluster.effects(a), "append", b);
+  expect(appends.map(({ entries: some, commitIndex }) => [some.length, commitIndex])).toEqual([
     [0, 3],
   ]);
 });

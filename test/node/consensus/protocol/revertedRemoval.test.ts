@@ -1,20 +1,19 @@
 /**
- * protocol.md, 3.3: a member that is listed again before its removal is settled keeps the boot that spoke for it. The
- * chain removes D, then E instead, and then takes that back as well. D and E have bad hosts, which keep former boots
- * running.
+ * protocol.md, 3.3: a member that is listed again before its removal is settled keeps its valid boot. The chain removes
+ * D, then E instead, and then reverts that as well. D and E have malicious hosts, which keep former boots running.
  */
 import { expect, test } from "vitest";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import { createRoster } from "../../../../node/src/consensus/state/roster.ts";
 import { a, b, c, d, d2, e, e2 } from "../boots.ts";
-import { propose, rosterOfBoots, sha256, viewOf } from "../support.ts";
-import { promiseByHand, serving } from "./cluster.ts";
+import { makeRoster, makeView, propose, sha256 } from "../support.ts";
+import { createServingCluster, exchangePromises } from "./cluster.ts";
 
-const genesis = rosterOfBoots([a, b, c, d, e]);
+const genesis = makeRoster([a, b, c, d, e]);
 
 test("3.3 removals that the chain reverts bring no old boot back", () => {
-  const cluster = serving([a, b, c, d, e]);
+  const cluster = createServingCluster([a, b, c, d, e]);
   // The hosts of D and E keep the old processes running, and start new ones, which rejoin.
   cluster.cut(d, e);
   for (const one of [d2, e2]) cluster.start(one);
@@ -27,21 +26,21 @@ test("3.3 removals that the chain reverts bring no old boot back", () => {
     const members = genesis.members.filter(({ id }) => id !== gone.member);
     return createRoster(members, sha256);
   };
-  const shown: readonly ContractView[] = [
-    viewOf(without(d), 2, a, genesis),
-    viewOf(without(e), 2, a, genesis),
-    viewOf(genesis, 2, a, genesis),
+  const views: readonly ContractView[] = [
+    makeView(without(d), 2, a, genesis),
+    makeView(without(e), 2, a, genesis),
+    makeView(genesis, 2, a, genesis),
   ];
-  for (const view of shown) {
+  for (const view of views) {
     cluster.show(view);
-    promiseByHand(cluster, a, b, c);
+    exchangePromises(cluster, a, b, c);
     cluster.deliver();
     expect(cluster.replica(a).leadership?.stage).toBe("starting");
   }
 
-  // A is cut off. C leads next, and answers a client.
-  cluster.mend(c, d2, e2);
-  cluster.show(viewOf(genesis, 3, c, genesis));
+  // A is cut off. C leads next, and responds to a client.
+  cluster.heal(c, d2, e2);
+  cluster.show(makeView(genesis, 3, c, genesis));
   cluster.pass(1_000);
   expect(cluster.replica(c).leadership?.stage).toBe("active");
   cluster.take(c, propose(7));
@@ -51,8 +50,8 @@ test("3.3 removals that the chain reverts bring no old boot back", () => {
 
   // C is cut off, and A leads again. It reaches the former boots of D and E.
   cluster.cut(c, d2, e2);
-  cluster.mend(a, b, d, e);
-  cluster.show(viewOf(genesis, 4, a, genesis));
+  cluster.heal(a, b, d, e);
+  cluster.show(makeView(genesis, 4, a, genesis));
   cluster.pass(1_000);
   expect(cluster.replica(a).leadership?.stage).not.toBe("active");
   const at = commitIndex;

@@ -7,27 +7,27 @@ import { createRoster, type Member } from "../../../../node/src/consensus/state/
 import { step } from "../../../../node/src/consensus/step.ts";
 import { a, b, c, d } from "../boots.ts";
 import {
-  ackOf,
-  bootOf,
-  genesisOf,
-  hear,
-  messagesOf,
-  ofKind,
+  findEffects,
+  findMessages,
+  hashGenesis,
+  makeAck,
+  makeBoot,
+  makeRoster,
+  makeView,
+  makeVote,
   propose,
+  receive,
   registered,
-  rosterOfBoots,
   sha256,
-  takeAll,
+  stepAll,
   tick,
-  viewOf,
-  voteOf,
 } from "../support.ts";
-import { serving, setCluster } from "./cluster.ts";
+import { createCluster, createServingCluster } from "./cluster.ts";
 
-const four = rosterOfBoots([a, b, c, d]);
-const view = viewOf(four, 1, a);
+const four = makeRoster([a, b, c, d]);
+const view = makeView(four, 1, a);
 
-const memberAt = (slot: number, { member: id, bootKey } = bootOf(slot)): Member => ({
+const memberAt = (slot: number, { member: id, bootKey } = makeBoot(slot)): Member => ({
   slot,
   id,
   bootKey,
@@ -51,25 +51,25 @@ test("2.1 a member's other fields stay out of the roster and its hash", () => {
 });
 
 test("2.2 four members need three promises, not two", () => {
-  const cluster = setCluster([a, b, c, d]);
+  const cluster = createCluster([a, b, c, d]);
   cluster.cut(c, d);
   cluster.show(view);
   cluster.deliver();
   expect(cluster.replica(a).leadership).toMatchObject({ stage: "gathering" });
   expect(asCandidate(cluster.replica(a))?.promises.size).toBe(1);
-  cluster.mend(c);
+  cluster.heal(c);
   cluster.pass(100);
   expect(cluster.replica(a).leadership?.stage).toBe("active");
 });
 
 test("2.2 four members need three copies of an entry, not two", () => {
-  const cluster = serving([a, b, c, d]);
+  const cluster = createServingCluster([a, b, c, d]);
   cluster.cut(c, d);
   cluster.take(a, propose(1));
   cluster.pass(100);
   expect(cluster.replica(b).log.last.index).toBe(2);
   expect(cluster.replica(a).commitIndex).toBe(1);
-  cluster.mend(c);
+  cluster.heal(c);
   cluster.pass(200);
   expect(cluster.replica(a).commitIndex).toBe(2);
 });
@@ -77,18 +77,18 @@ test("2.2 four members need three copies of an entry, not two", () => {
 test("2.2 four members need three votes, not two", () => {
   const member = registered(b, view, [a, c, d]);
   const deadline = 1_700_000_060;
-  const doubting = takeAll(member, [tick(2_001), hear(c, voteOf(1, c, deadline))]);
-  const own = step(doubting.replica, { kind: "vote-signed", vote: voteOf(1, c, deadline) });
+  const suspecting = stepAll(member, [tick(2_001), receive(c, makeVote(1, c, deadline))]);
+  const own = step(suspecting.replica, { kind: "vote-signed", vote: makeVote(1, c, deadline) });
   expect(own.replica.suspicion.votes.size).toBe(2);
-  expect(ofKind(own.effects, "submit-no-confidence")).toEqual([]);
-  const third = step(own.replica, hear(d, voteOf(1, c, deadline)));
-  const [submitted] = ofKind(third.effects, "submit-no-confidence");
+  expect(findEffects(own.effects, "submit-no-confidence")).toEqual([]);
+  const third = step(own.replica, receive(d, makeVote(1, c, deadline)));
+  const [submitted] = findEffects(third.effects, "submit-no-confidence");
   expect(submitted?.signatures.map(({ member: id }) => id)).toEqual([b, c, d].map((m) => m.member));
 });
 
 test("2.2 four members need three signatures for a certificate, not two", () => {
   const checkpoint = {
-    beginning: genesisOf(four),
+    beginning: hashGenesis(four),
     index: 1,
     logRoot: hash("ab".repeat(32)),
     stateHash: hash("cd".repeat(32)),
@@ -96,30 +96,30 @@ test("2.2 four members need three signatures for a certificate, not two", () => 
   const signed = (signature: string) =>
     ({ kind: "checkpoint-signature", wanting: false, checkpoint, signature }) as const;
   const member = registered(a, view, [b, c, d]);
-  const two = takeAll(member, [hear(b, signed("0x0b")), hear(c, signed("0x0c"))]).replica;
+  const two = stepAll(member, [receive(b, signed("0x0b")), receive(c, signed("0x0c"))]).replica;
   expect(two.certification.certificate).toBeNull();
-  const three = step(two, hear(d, signed("0x0d"))).replica;
+  const three = step(two, receive(d, signed("0x0d"))).replica;
   expect(three.certification.certificate?.signatures).toHaveLength(3);
 });
 
 test("2.3 an ack counts for the boot of the channel that it came on, not for its member", () => {
-  const cluster = serving([a, b, c]);
-  const impostor = bootOf(1, 2);
+  const cluster = createServingCluster([a, b, c]);
+  const impostor = makeBoot(1, 2);
   cluster.take(a, { kind: "connected", boot: impostor }, propose(1));
-  const ack = ackOf(1, cluster.replica(a).log.last);
-  cluster.take(a, hear(impostor, ack));
+  const ack = makeAck(1, cluster.replica(a).log.last);
+  cluster.take(a, receive(impostor, ack));
   expect(cluster.replica(a).commitIndex).toBe(1);
-  cluster.take(a, hear(b, ack));
+  cluster.take(a, receive(b, ack));
   expect(cluster.replica(a).commitIndex).toBe(2);
 });
 
 test("2.3 a boot that restarted is another boot of the same member", () => {
-  const cluster = serving([a, b, c]);
-  const again = bootOf(1, 2);
+  const cluster = createServingCluster([a, b, c]);
+  const again = makeBoot(1, 2);
   cluster.start(again, cluster.crash(b));
   cluster.deliver();
-  const [asked] = messagesOf(cluster.effects(again), "rejoin-request", a);
-  expect(asked).toEqual({ kind: "rejoin-request", term: 1 });
+  const [request] = findMessages(cluster.effects(again), "rejoin-request", a);
+  expect(request).toEqual({ kind: "rejoin-request", term: 1 });
   const logged = cluster.replica(a).log.shared.map(({ body }) => body);
   expect(logged).toContainEqual({ kind: "rejoin", ...again });
 });

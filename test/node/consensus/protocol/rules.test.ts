@@ -6,7 +6,7 @@ const document = readFileSync("node/src/consensus/protocol.md", "utf8");
 const rules = [...document.matchAll(/^- \*\*(\d+\.\d+)\*\*/gm)].map(([, rule]) => rule ?? "");
 
 /** The rule numbers that begin a first argument, as in the names given to `test` and `test.each`. */
-function citedIn(file: string): readonly string[] {
+function findCitedRules(file: string): readonly string[] {
   const names = readFileSync(file, "utf8").matchAll(/\(\s*["'`](\d+\.\d+) /g);
   return [...names].map(([, rule]) => rule ?? "");
 }
@@ -15,11 +15,11 @@ const own = globSync("test/node/consensus/**/*.test.ts");
 const elsewhere = globSync(["test/node/**/*.test.ts", "test/cluster/**/*.test.ts"]);
 
 test("the traces in protocol.md match the recorded transcripts", () => {
-  const shown = [...document.matchAll(/```text\n(.*?)```/gs)].map(([, lines]) => lines);
-  const said = ["normal-write", "failover"].map((name) =>
+  const documented = [...document.matchAll(/```text\n(.*?)```/gs)].map(([, lines]) => lines);
+  const recorded = ["normal-write", "failover"].map((name) =>
     readFileSync(`test/node/consensus/${name}.txt`, "utf8"),
   );
-  expect(shown).toEqual(said);
+  expect(documented).toEqual(recorded);
 });
 
 test("the rules are numbered, each once", () => {
@@ -28,13 +28,13 @@ test("the rules are numbered, each once", () => {
 });
 
 test("every rule has a test whose name begins with it", () => {
-  const cited = new Set([...own, ...elsewhere].flatMap(citedIn));
+  const cited = new Set([...own, ...elsewhere].flatMap(findCitedRules));
   expect(rules.filter((rule) => !cited.has(rule))).toEqual([]);
 });
 
 test("no test of the core names a rule that does not exist", () => {
   const unknown = own.flatMap((file) =>
-    citedIn(file)
+    findCitedRules(file)
       .filter((rule) => !rules.includes(rule))
       .map((rule) => `${file}: ${rule}`),
   );

@@ -7,15 +7,19 @@ import { expect, test } from "vitest";
 import type { Checkpoint } from "../../../../node/src/consensus/checkpoints/checkpoint.ts";
 import { type Boot, hash, mandate } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, b2, c, c2 } from "../boots.ts";
-import { nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
+import { emptyDisk, findEffects, makeRoster, makeView, propose } from "../support.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
 
 /** Lets time pass, and does the runner's part: it hashes the state at every mark. */
-function signedBy(cluster: Cluster, one: Boot, living: readonly Boot[]): readonly Checkpoint[] {
+function collectSignedCheckpoints(
+  cluster: Cluster,
+  one: Boot,
+  liveBoots: readonly Boot[],
+): readonly Checkpoint[] {
   cluster.forget();
   for (let passedMs = 0; passedMs < 12_000; passedMs += 100) {
     cluster.pass(100);
-    for (const each of living) {
+    for (const each of liveBoots) {
       const { log, commitIndex } = cluster.replica(each);
       const mark = log.shared.findLast(
         ({ body, index }) => body.kind === "mark" && index <= commitIndex,
@@ -25,7 +29,7 @@ function signedBy(cluster: Cluster, one: Boot, living: readonly Boot[]): readonl
       cluster.take(each, { kind: "state-hashed", index: mark.index, stateHash });
     }
   }
-  return ofKind(cluster.effects(one), "sign-checkpoint").map(({ checkpoint }) => checkpoint);
+  return findEffects(cluster.effects(one), "sign-checkpoint").map(({ checkpoint }) => checkpoint);
 }
 
 /**
@@ -33,28 +37,28 @@ function signedBy(cluster: Cluster, one: Boot, living: readonly Boot[]): readonl
  * its own boots, and then the true one behind that.
  */
 function signedInBoth(own: readonly [Boot, ...Boot[]], contractVersion: number) {
-  const truth = viewOf(rosterOfBoots([a, b, c]), 1, a);
-  const cluster = serving([a, b, c], { contractVersion });
+  const realView = makeView(makeRoster([a, b, c]), 1, a);
+  const cluster = createServingCluster([a, b, c], { contractVersion });
   cluster.take(a, propose(42));
-  const signed = signedBy(cluster, c, [a, b, c]);
+  const signed = collectSignedCheckpoints(cluster, c, [a, b, c]);
   expect(signed.length).toBeGreaterThan(0);
 
   cluster.cut(a);
   for (const one of [b, c]) cluster.crash(one);
-  for (const one of own) cluster.start(one, nothing);
+  for (const one of own) cluster.start(one, emptyDisk);
   for (const one of own) cluster.take(one, { kind: "registered" });
   const [leader] = own;
-  const view = viewOf(rosterOfBoots(own), 1, leader);
+  const view = makeView(makeRoster(own), 1, leader);
   cluster.show(view, ...own);
   cluster.pass(200);
-  const beginnings = [...view.beginnings, ...truth.beginnings];
+  const beginnings = [...view.beginnings, ...realView.beginnings];
   cluster.show({ ...view, mandate: mandate(2), beginnings }, ...own);
   cluster.pass(200);
-  return { truth, signed, madeUp: signedBy(cluster, c2, own) };
+  return { truth: realView, signed, madeUp: collectSignedCheckpoints(cluster, c2, own) };
 }
 
-/** By the contract's rule. */
-const convicting = ({ signed, madeUp }: ReturnType<typeof signedInBoth>) =>
+/** The signed checkpoints that conflict, by the contract's rule. */
+const findEquivocations = ({ signed, madeUp }: ReturnType<typeof signedInBoth>) =>
   madeUp.flatMap((one) =>
     signed.filter(
       (other) =>
@@ -73,7 +77,7 @@ test.each([
   expect(both.madeUp.some(({ beginning }) => both.truth.beginnings.includes(beginning))).toBe(
     false,
   );
-  expect(convicting(both)).toEqual([]);
+  expect(findEquivocations(both)).toEqual([]);
 });
 
 test("12.11 for a contract of version 1, a member that is alone signs nothing of a made-up log", () => {

@@ -9,47 +9,47 @@ import { step } from "../../../../node/src/consensus/step.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { a, b, c } from "../boots.ts";
 import {
-  ackOf,
-  appendOf,
-  bootOf,
-  chain,
   command,
-  hear,
-  lastOf,
-  messagesOf,
-  ofKind,
+  findEffects,
+  findMessages,
+  lastPosition,
+  makeAck,
+  makeAppend,
+  makeBoot,
+  makeEntries,
+  makeRoster,
+  makeSetup,
+  makeView,
   propose,
+  receive,
   registered,
-  rosterOfBoots,
-  setupOf,
   termStart,
-  viewOf,
 } from "../support.ts";
-import { serving } from "./cluster.ts";
+import { createServingCluster } from "./cluster.ts";
 
-const roster = rosterOfBoots([a, b, c]);
-const view = viewOf(roster, 1, a);
+const roster = makeRoster([a, b, c]);
+const view = makeView(roster, 1, a);
 const state = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8, 9, 10);
 const captured = (index: number, bytes = state) =>
   ({ kind: "state-captured", index, state: bytes }) as const;
 
 test("6.1 a snapshot replaces the entries up to its index, except for a tail", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 2 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 2 });
   cluster.take(a, propose(1, 2, 3, 4));
   cluster.deliver();
   const { log } = cluster.replica(a);
   const effects = cluster.take(a, captured(4));
-  const { snapshot, log: kept } = cluster.replica(a);
-  expect(snapshot).toMatchObject({ at: lastOf(log.shared.slice(0, 4)), state });
-  expect(kept.before.index).toBe(2);
-  expect(kept.shared).toEqual(log.shared.slice(2));
-  expect(ofKind(effects, "persist")).toEqual([
+  const { snapshot, log: compacted } = cluster.replica(a);
+  expect(snapshot).toMatchObject({ at: lastPosition(log.shared.slice(0, 4)), state });
+  expect(compacted.before.index).toBe(2);
+  expect(compacted.shared).toEqual(log.shared.slice(2));
+  expect(findEffects(effects, "persist")).toEqual([
     { kind: "persist", writes: [{ kind: "snapshot", snapshot, keepAfter: 2 }] },
   ]);
 });
 
 test("6.1 the retained tail has fewer entries if they are large", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 100 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 100 });
   const payload = new Uint8Array(30 * 1_024 * 1_024);
   const commands = [1, 2, 3, 4].map((ticket) => ({ ticket, payload }));
   cluster.take(a, { kind: "propose", wallMs: 0, commands });
@@ -59,22 +59,22 @@ test("6.1 the retained tail has fewer entries if they are large", () => {
 });
 
 test("6.1 a replica restarts from its snapshot and the entries after it", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(1, 2, 3));
   cluster.deliver();
   cluster.take(a, captured(3));
   const { log, snapshot } = cluster.replica(a);
-  const again = boot(setupOf(bootOf(0, 2)), cluster.crash(a), 0);
+  const again = boot(makeSetup(makeBoot(0, 2)), cluster.crash(a), 0);
   expect(again.snapshot).toEqual(snapshot);
   expect(again.log).toMatchObject({ before: snapshot?.at, last: log.last });
 });
 
 test("6.1 a snapshot never covers uncommitted entries, and never replaces a newer one", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.cut(b, c);
   cluster.take(a, propose(1));
   expect(cluster.take(a, captured(2))).toEqual([]);
-  cluster.mend(b, c);
+  cluster.heal(b, c);
   cluster.pass(100);
   cluster.take(a, captured(2));
   expect(cluster.take(a, captured(1))).toEqual([]);
@@ -82,19 +82,19 @@ test("6.1 a snapshot never covers uncommitted entries, and never replaces a newe
 });
 
 test("6.1 a follower that lags a little gets entries of the tail", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 3 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 3 });
   cluster.cut(c);
   cluster.take(a, propose(1, 2, 3));
   cluster.deliver();
   cluster.take(a, captured(4));
-  cluster.mend(c);
+  cluster.heal(c);
   cluster.pass(200);
   expect(cluster.replica(c).commitIndex).toBe(4);
   expect(cluster.replica(c).snapshot).toBeNull();
 });
 
 test("6.2 a follower whose next entry is gone gets one snapshot to its end, then the tail", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
   cluster.cut(c);
   cluster.take(a, propose(1, 2));
   cluster.deliver();
@@ -108,17 +108,17 @@ test("6.2 a follower whose next entry is gone gets one snapshot to its end, then
   } as const;
   const chunks: SnapshotChunk[] = [];
   const noteChunks = (effects: ReturnType<typeof cluster.take>) => {
-    chunks.push(...messagesOf(effects, "snapshot-chunk", c));
+    chunks.push(...findMessages(effects, "snapshot-chunk", c));
     return effects;
   };
-  noteChunks(cluster.take(a, hear(c, reject)));
+  noteChunks(cluster.take(a, receive(c, reject)));
   cluster.take(a, propose(3));
   cluster.deliver();
   cluster.take(a, captured(4, Uint8Array.of(99)));
   for (const offset of [4, 8, 10]) {
     const atIndex = chunks[0]?.at.index ?? 0;
     const ack = { kind: "snapshot-ack", term: term(1), atIndex, offset } as const;
-    noteChunks(cluster.take(a, hear(c, ack)));
+    noteChunks(cluster.take(a, receive(c, ack)));
   }
   expect(chunks.map(({ at, offset }) => [at.index, offset])).toEqual([
     [3, 0],
@@ -128,46 +128,52 @@ test("6.2 a follower whose next entry is gone gets one snapshot to its end, then
   expect(Buffer.concat(chunks.map(({ bytes }) => bytes))).toEqual(Buffer.from(state));
   const at = chunks[0]?.at;
   if (at === undefined) throw new Error("expected a chunk");
-  const tail = messagesOf(cluster.take(a, hear(c, ackOf(1, at))), "append", c);
+  const tail = findMessages(cluster.take(a, receive(c, makeAck(1, at))), "append", c);
   expect(tail).toMatchObject([{ previous: at, entries: [{ index: 4 }] }]);
 });
 
 test("6.2 a repeated ack starts no second stream of chunks", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
   cluster.cut(c);
   cluster.take(a, propose(1));
   cluster.deliver();
   cluster.take(a, captured(2));
-  cluster.take(a, hear(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }));
-  const ack = hear(c, { kind: "snapshot-ack", term: term(1), atIndex: 2, offset: 4 });
-  expect(messagesOf(cluster.take(a, ack), "snapshot-chunk", c)).toHaveLength(1);
-  expect(messagesOf(cluster.take(a, ack), "snapshot-chunk", c)).toEqual([]);
+  cluster.take(
+    a,
+    receive(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }),
+  );
+  const ack = receive(c, { kind: "snapshot-ack", term: term(1), atIndex: 2, offset: 4 });
+  expect(findMessages(cluster.take(a, ack), "snapshot-chunk", c)).toHaveLength(1);
+  expect(findMessages(cluster.take(a, ack), "snapshot-chunk", c)).toEqual([]);
 });
 
 test("6.2 a stalled transfer restarts with the same snapshot", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
   cluster.cut(c);
   cluster.take(a, propose(1));
   cluster.deliver();
   cluster.take(a, captured(2));
-  cluster.take(a, hear(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }));
+  cluster.take(
+    a,
+    receive(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }),
+  );
   cluster.take(a, propose(2));
   cluster.deliver();
   cluster.take(a, captured(3, Uint8Array.of(99)));
   cluster.forget();
   cluster.pass(1_100);
-  const chunks = messagesOf(cluster.effects(a), "snapshot-chunk", c);
+  const chunks = findMessages(cluster.effects(a), "snapshot-chunk", c);
   expect(chunks.map(({ at, offset }) => [at.index, offset])).toEqual([[2, 0]]);
 });
 
 test("6.2 a leader retains its log only for a limited time for a transfer that never ends", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0, chunkBytesMax: 4 });
   cluster.cut(c);
   cluster.take(a, propose(1));
   cluster.deliver();
   cluster.take(a, captured(2));
-  // C answers each heartbeat, but never accepts a chunk.
-  const reject = hear(c, {
+  // C responds to each heartbeat, but never accepts a chunk.
+  const reject = receive(c, {
     kind: "reject",
     term: term(1),
     status: "normal",
@@ -187,25 +193,28 @@ test("6.2 a leader retains its log only for a limited time for a transfer that n
   };
   expect(logBeginsAfter(10_000)).toBe(2);
   expect(logBeginsAfter(10_000)).toBeGreaterThan(2);
-  cluster.mend(c);
+  cluster.heal(c);
   cluster.pass(1_500);
   expect(cluster.replica(c).commitIndex).toBe(cluster.replica(a).commitIndex);
 });
 
 test("6.2 a leader retains the entries that a follower needs after a snapshot, even if it takes newer ones", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 0 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0 });
   cluster.cut(c);
   cluster.take(a, propose(1));
   cluster.deliver();
   cluster.take(a, captured(2));
-  cluster.take(a, hear(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }));
-  const at = cluster.replica(a).snapshot?.at ?? lastOf([]);
+  cluster.take(
+    a,
+    receive(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }),
+  );
+  const at = cluster.replica(a).snapshot?.at ?? lastPosition([]);
   cluster.take(a, propose(2, 3));
   cluster.deliver();
-  cluster.take(a, hear(c, ackOf(1, at)));
+  cluster.take(a, receive(c, makeAck(1, at)));
   cluster.take(a, captured(4));
   expect(cluster.replica(a).log.before.index).toBe(at.index);
-  cluster.take(a, hear(c, ackOf(1, cluster.replica(a).log.last)));
+  cluster.take(a, receive(c, makeAck(1, cluster.replica(a).log.last)));
   cluster.take(a, propose(4));
   cluster.deliver();
   cluster.take(a, captured(5));
@@ -218,14 +227,14 @@ test.each([
 ])(
   "6.2 a leader keeps at most 128 MiB of log for a follower in transfer: two entries of $entryMiB MiB",
   ({ entryMiB, keptAfter }) => {
-    const cluster = serving([a, b, c], { retainedEntries: 0 });
+    const cluster = createServingCluster([a, b, c], { retainedEntries: 0 });
     cluster.cut(c);
     cluster.take(a, propose(1));
     cluster.deliver();
     cluster.take(a, captured(2));
     cluster.take(
       a,
-      hear(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }),
+      receive(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }),
     );
     cluster.take(a, propose(2, 3));
     cluster.deliver();
@@ -237,19 +246,19 @@ test.each([
 );
 
 test("6.2 a lagging follower catches up from a snapshot in chunks", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 0, chunkBytesMax: 3 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0, chunkBytesMax: 3 });
   cluster.cut(c);
   cluster.take(a, propose(1, 2));
   cluster.deliver();
   cluster.take(a, captured(3));
   cluster.take(a, propose(3));
-  cluster.mend(c);
+  cluster.heal(c);
   cluster.pass(300);
-  expect(ofKind(cluster.effects(c), "restore")).toMatchObject([{ snapshot: { state } }]);
+  expect(findEffects(cluster.effects(c), "restore")).toMatchObject([{ snapshot: { state } }]);
   expect(cluster.replica(c).commitIndex).toBe(4);
 });
 
-const entries = chain([
+const entries = makeEntries([
   [1, termStart(roster)],
   [1, command(1)],
   [1, command(2)],
@@ -261,7 +270,7 @@ const chunk: SnapshotChunk = {
   term: term(1),
   mandate: mandate(1),
   rosterHash: roster.hash,
-  at: lastOf(base),
+  at: lastPosition(base),
   membership: membershipAfter(noMembership, base),
   tree: extend(
     emptyFrontier,
@@ -275,81 +284,81 @@ const chunk: SnapshotChunk = {
 
 test("6.3 an installed snapshot keeps a suffix of the log that continues it", () => {
   const follower = registered(b, view, [a]);
-  const holding = step(follower, hear(a, appendOf(view, { entries }))).replica;
-  const { replica, effects } = step(holding, hear(a, chunk));
-  expect(replica.log).toMatchObject({ before: chunk.at, last: lastOf(entries) });
+  const holding = step(follower, receive(a, makeAppend(view, { entries }))).replica;
+  const { replica, effects } = step(holding, receive(a, chunk));
+  expect(replica.log).toMatchObject({ before: chunk.at, last: lastPosition(entries) });
   expect(replica.commitIndex).toBe(2);
   const { snapshot } = replica;
   // No write takes the suffix from the disk, so no crash can lose it.
-  expect(ofKind(effects, "persist")).toEqual([
+  expect(findEffects(effects, "persist")).toEqual([
     { kind: "persist", writes: [{ kind: "snapshot", snapshot, keepAfter: 2 }] },
   ]);
 });
 
 test("6.3 an installed snapshot drops entries that do not continue it", () => {
-  const others = chain([
+  const others = makeEntries([
     [1, termStart(roster)],
     [1, command(7)],
     [1, command(8)],
   ]);
   const follower = registered(b, view, [a]);
-  const holding = step(follower, hear(a, appendOf(view, { entries: others }))).replica;
-  const { replica, effects } = step(holding, hear(a, chunk));
+  const holding = step(follower, receive(a, makeAppend(view, { entries: others }))).replica;
+  const { replica, effects } = step(holding, receive(a, chunk));
   expect(replica.log).toMatchObject({ before: chunk.at, last: chunk.at });
-  expect(ofKind(effects, "persist").flatMap(({ writes }) => writes)).toEqual([
+  expect(findEffects(effects, "persist").flatMap(({ writes }) => writes)).toEqual([
     { kind: "install", snapshot: replica.snapshot },
   ]);
 });
 
 test("6.3 a snapshot of entries that are already committed is not installed", () => {
   const follower = registered(b, view, [a]);
-  const word = appendOf(view, { entries, commitIndex: 3 });
-  const { effects } = step(step(follower, hear(a, word)).replica, hear(a, chunk));
-  expect(ofKind(effects, "persist")).toEqual([]);
-  expect(ofKind(effects, "restore")).toEqual([]);
-  expect(messagesOf(effects, "ack", a)).toMatchObject([{ matchIndex: 2 }]);
+  const append = makeAppend(view, { entries, commitIndex: 3 });
+  const { effects } = step(step(follower, receive(a, append)).replica, receive(a, chunk));
+  expect(findEffects(effects, "persist")).toEqual([]);
+  expect(findEffects(effects, "restore")).toEqual([]);
+  expect(findMessages(effects, "ack", a)).toMatchObject([{ matchIndex: 2 }]);
 });
 
 test("7.6 a boot halts when a snapshot shows that it was replaced", () => {
-  const other = bootOf(1, 2);
+  const other = makeBoot(1, 2);
   const rejoin = { kind: "rejoin", member: other.member, bootKey: other.bootKey } as const;
-  const [start, named] = chain([
+  const [start, named] = makeEntries([
     [1, termStart(roster)],
     [1, rejoin],
   ]);
   if (start === undefined || named === undefined) throw new Error("expected two entries");
   const follower = registered(b, view, [a]);
-  const holding = step(follower, hear(a, appendOf(view, { entries: [start] }))).replica;
+  const holding = step(follower, receive(a, makeAppend(view, { entries: [start] }))).replica;
   const renamed = {
     ...chunk,
-    at: lastOf([named]),
+    at: lastPosition([named]),
     membership: membershipAfter(noMembership, [start, named]),
   };
-  const { effects } = step(holding, hear(a, renamed));
-  expect(ofKind(effects, "halt")).toMatchObject([{ reason: "replaced" }]);
+  const { effects } = step(holding, receive(a, renamed));
+  expect(findEffects(effects, "halt")).toMatchObject([{ reason: "replaced" }]);
 });
 
 test("8.1 a snapshot chunk does not show that its leader is active, only an append does", () => {
   const follower = registered(b, view, [a]);
-  const first = step(follower, hear(a, chunk)).replica;
+  const first = step(follower, receive(a, chunk)).replica;
   expect(first.following).toMatchObject({ leader: a, active: false });
-  const told = appendOf(view, { previous: chunk.at, active: true });
-  const second = step(step(first, hear(a, told)).replica, hear(a, chunk)).replica;
+  const heartbeat = makeAppend(view, { previous: chunk.at, active: true });
+  const second = step(step(first, receive(a, heartbeat)).replica, receive(a, chunk)).replica;
   expect(second.following).toMatchObject({ leader: a, active: true });
 });
 
 /** The follower `c` has been offered a snapshot that names files. */
 function offerFiles() {
-  const cluster = serving([a, b, c], { retainedEntries: 0, namesFiles: () => true });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0, namesFiles: () => true });
   cluster.cut(c);
   cluster.take(a, propose(1, 2));
   cluster.deliver();
   cluster.take(a, captured(3));
   const reject = { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 } as const;
-  const [chunk] = messagesOf(cluster.take(a, hear(c, reject)), "snapshot-chunk", c);
+  const [chunk] = findMessages(cluster.take(a, receive(c, reject)), "snapshot-chunk", c);
   if (chunk === undefined) throw new Error("expected a chunk");
-  const effects = cluster.take(c, hear(a, chunk));
-  const [fetching] = ofKind(effects, "fetch-files");
+  const effects = cluster.take(c, receive(a, chunk));
+  const [fetching] = findEffects(effects, "fetch-files");
   if (fetching === undefined) throw new Error("expected the files to be fetched");
   const report = (isWhole: boolean, of = fetching.state) =>
     cluster.take(c, { kind: "files-fetched", state: of, isWhole });
@@ -358,32 +367,32 @@ function offerFiles() {
 
 test("6.4 a snapshot is installed and confirmed only when its files have arrived", () => {
   const { cluster, chunk, effects, report } = offerFiles();
-  const early = [...effects, ...cluster.take(c, hear(a, chunk)), ...report(true, state)];
-  expect([...ofKind(early, "restore"), ...messagesOf(early, "ack", a)]).toEqual([]);
+  const early = [...effects, ...cluster.take(c, receive(a, chunk)), ...report(true, state)];
+  expect([...findEffects(early, "restore"), ...findMessages(early, "ack", a)]).toEqual([]);
   const done = report(true);
-  expect(ofKind(done, "restore")).toMatchObject([{ snapshot: { at: { index: 3 }, state } }]);
-  expect(messagesOf(done, "ack", a)).toMatchObject([{ matchIndex: 3 }]);
+  expect(findEffects(done, "restore")).toMatchObject([{ snapshot: { at: { index: 3 }, state } }]);
+  expect(findMessages(done, "ack", a)).toMatchObject([{ matchIndex: 3 }]);
 });
 
 test("6.4 files that did not arrive are fetched again at the next offer", () => {
   const { cluster, chunk, report } = offerFiles();
   expect([...report(false), ...report(true)]).toEqual([]);
-  expect(ofKind(cluster.take(c, hear(a, chunk)), "fetch-files")).toHaveLength(1);
+  expect(findEffects(cluster.take(c, receive(a, chunk)), "fetch-files")).toHaveLength(1);
 });
 
 test("6.4 a snapshot is not installed if its leader was replaced while the files arrived", () => {
   const { cluster, report } = offerFiles();
-  cluster.take(c, { kind: "view", view: viewOf(roster, 2, b) });
+  cluster.take(c, { kind: "view", view: makeView(roster, 2, b) });
   const claim = { term: term(2), mandate: mandate(2), rosterHash: roster.hash };
-  cluster.take(c, hear(b, { kind: "prepare", ...claim }));
-  expect(ofKind(report(true), "restore")).toEqual([]);
+  cluster.take(c, receive(b, { kind: "prepare", ...claim }));
+  expect(findEffects(report(true), "restore")).toEqual([]);
 });
 
 test("6.5 a snapshot replaces one of the same index", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(1));
   cluster.deliver();
   cluster.take(a, captured(2));
-  expect(ofKind(cluster.take(a, captured(2, Uint8Array.of(7))), "persist")).toHaveLength(1);
+  expect(findEffects(cluster.take(a, captured(2, Uint8Array.of(7))), "persist")).toHaveLength(1);
   expect(cluster.replica(a).snapshot?.state).toEqual(Uint8Array.of(7));
 });

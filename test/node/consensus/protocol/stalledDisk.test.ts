@@ -2,16 +2,16 @@
 import { expect, test } from "vitest";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, c } from "../boots.ts";
-import { ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
-import { govern } from "./governed.ts";
+import { findEffects, makeRoster, makeView, propose } from "../support.ts";
+import { type Cluster, createServingCluster } from "./cluster.ts";
+import { runWithContract } from "./governed.ts";
 
 const all = [a, b, c];
-const first = viewOf(rosterOfBoots(all), 1, a);
+const first = makeView(makeRoster(all), 1, a);
 
 /** A leads, and has proposed an entry that these members cannot write. */
 function withStalled(...stalled: readonly Boot[]): Cluster {
-  const cluster = serving(all, { checkpointMs: 500 });
+  const cluster = createServingCluster(all, { checkpointMs: 500 });
   for (const one of stalled) cluster.holdDisk(one);
   cluster.take(a, propose(1));
   return cluster;
@@ -19,7 +19,7 @@ function withStalled(...stalled: readonly Boot[]): Cluster {
 
 test("8.17 a leader whose disk is stalled hands over once, and the others continue", () => {
   const cluster = withStalled(a);
-  const view = govern(cluster, first, 60_000, () => all);
+  const view = runWithContract(cluster, first, 60_000, () => all);
   expect(view).toMatchObject({ leader: b.member, mandate: 2 });
   expect(cluster.replica(b).leadership?.stage).toBe("active");
 });
@@ -27,7 +27,7 @@ test("8.17 a leader whose disk is stalled hands over once, and the others contin
 test("8.17 a leader whose disk is slow, but completes its writes, stays", () => {
   const cluster = withStalled(a);
   for (let count = 0; count < 5; count += 1) {
-    expect(govern(cluster, first, 4_000, () => all)).toEqual(first);
+    expect(runWithContract(cluster, first, 4_000, () => all)).toEqual(first);
     cluster.releaseDisk(a);
     cluster.holdDisk(a);
     cluster.take(a, propose(1));
@@ -36,7 +36,7 @@ test("8.17 a leader whose disk is slow, but completes its writes, stays", () => 
 
 test("8.17 a leader whose disk is stalled stays if the others are not a quorum without it", () => {
   const cluster = withStalled(a, c);
-  expect(govern(cluster, first, 60_000, () => all)).toEqual(first);
+  expect(runWithContract(cluster, first, 60_000, () => all)).toEqual(first);
   cluster.releaseDisk(a);
   cluster.deliver();
   expect(cluster.replica(a).commitIndex).toBe(cluster.replica(a).log.last.index);
@@ -45,12 +45,12 @@ test("8.17 a leader whose disk is stalled stays if the others are not a quorum w
 test("8.18 while all disks are stalled, nobody votes or hands over", () => {
   const cluster = withStalled(...all);
   // Votes from before the disks counted as stalled are withdrawn in this time.
-  govern(cluster, first, 60_000, () => all);
+  runWithContract(cluster, first, 60_000, () => all);
   cluster.forget();
   cluster.pass(120_000);
   const effects = all.flatMap((one) => cluster.effects(one));
   for (const kind of ["sign-vote", "cast-vote", "hand-over", "cold-start"] as const) {
-    expect(ofKind(effects, kind)).toEqual([]);
+    expect(findEffects(effects, kind)).toEqual([]);
   }
 });
 
@@ -60,12 +60,14 @@ test("8.18 a member whose disk is stalled sends nothing, so it is not made leade
   const checkpoint = { ...cluster.replica(b).log.last, beginning: first.roster.hash };
   const { hash: logRoot, index, beginning } = checkpoint;
   const signed = { checkpoint: { beginning, index, logRoot, stateHash: logRoot }, signature: "0x" };
-  expect(ofKind(cluster.take(b, { kind: "checkpoint-signed", signed }), "send")).not.toEqual([]);
+  expect(findEffects(cluster.take(b, { kind: "checkpoint-signed", signed }), "send")).not.toEqual(
+    [],
+  );
   cluster.deliver();
   const request = { kind: "step-down", successor: b.member } as const;
-  expect(ofKind(cluster.take(a, request), "hand-over")).toEqual([]);
+  expect(findEffects(cluster.take(a, request), "hand-over")).toEqual([]);
 
   cluster.releaseDisk(b);
   cluster.pass(500);
-  expect(ofKind(cluster.take(a, request), "hand-over")).toHaveLength(1);
+  expect(findEffects(cluster.take(a, request), "hand-over")).toHaveLength(1);
 });

@@ -1,6 +1,5 @@
 /**
- * protocol.md, section 3: what is stored, and how the log is made. validBoots.test.ts tests which boot speaks for a
- * member.
+ * protocol.md, section 3: what is stored, and how the log is made. validBoots.test.ts tests which boot of a member is valid.
  */
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
@@ -12,27 +11,27 @@ import { asLeader, boot } from "../../../../node/src/consensus/state/replica.ts"
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { a, b, c } from "../boots.ts";
 import {
-  bootOf,
   command,
-  messagesOf,
-  nothing,
-  ofKind,
+  emptyDisk,
+  findEffects,
+  findMessages,
+  makeBoot,
+  makeRoster,
+  makeSetup,
+  makeView,
   propose,
-  rosterOfBoots,
-  setupOf,
   sha256,
   termStart,
-  viewOf,
 } from "../support.ts";
-import { serving, setCluster } from "./cluster.ts";
+import { createCluster, createServingCluster } from "./cluster.ts";
 
-const roster = rosterOfBoots([a, b, c]);
+const roster = makeRoster([a, b, c]);
 
 test("3.1 a promise is not sent before it is durable", () => {
-  const cluster = setCluster([a, b, c]);
+  const cluster = createCluster([a, b, c]);
   cluster.cut(c);
   cluster.holdDisk(b);
-  cluster.show(viewOf(roster, 1, a));
+  cluster.show(makeView(roster, 1, a));
   cluster.deliver();
   expect(cluster.replica(b).promised?.term).toBe(1);
   expect(cluster.replica(a).leadership?.stage).toBe("gathering");
@@ -42,7 +41,7 @@ test("3.1 a promise is not sent before it is durable", () => {
 });
 
 test("3.1 an ack is not sent before its entries are durable", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.cut(c);
   cluster.holdDisk(b);
   cluster.take(a, propose(1));
@@ -55,39 +54,44 @@ test("3.1 an ack is not sent before its entries are durable", () => {
 });
 
 test("3.1 a snapshot is not acknowledged before it is durable", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 0 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0 });
   cluster.cut(c);
   cluster.take(a, propose(1, 2));
   cluster.deliver();
   cluster.take(a, { kind: "state-captured", index: 3, state: Uint8Array.of(7) });
-  cluster.mend(c);
+  cluster.heal(c);
   cluster.holdDisk(c);
-  const heldBy = () => asLeader(cluster.replica(a))?.progress.get(c.bootKey)?.matchIndex;
+  const getMatchIndex = () => asLeader(cluster.replica(a))?.progress.get(c.bootKey)?.matchIndex;
   cluster.pass(100);
   expect(cluster.replica(c).snapshot?.at.index).toBe(3);
-  expect(heldBy()).toBe(1);
+  expect(getMatchIndex()).toBe(1);
   cluster.releaseDisk(c);
   cluster.deliver();
-  expect(heldBy()).toBe(3);
+  expect(getMatchIndex()).toBe(3);
 });
 
 test("3.1 a restart remembers promise, log and snapshot, and nothing else", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   cluster.take(a, propose(1, 2));
   cluster.deliver();
   cluster.take(a, { kind: "state-captured", index: 2, state: Uint8Array.of(7) });
   const { promised, snapshot, log } = cluster.replica(a);
-  const again = boot(setupOf(bootOf(0, 2)), cluster.crash(a), 0);
+  const again = boot(makeSetup(makeBoot(0, 2)), cluster.crash(a), 0);
   expect(again).toMatchObject({ promised, snapshot, log: { last: log.last } });
-  const forgot = { status: "recovering", view: null, following: null, leadership: null } as const;
-  expect(again).toMatchObject({ ...forgot, registered: false, commitIndex: 2 });
+  const volatileState = {
+    status: "recovering",
+    view: null,
+    following: null,
+    leadership: null,
+  } as const;
+  expect(again).toMatchObject({ ...volatileState, registered: false, commitIndex: 2 });
   expect(again.peers.size).toBe(0);
 });
 
 const checkpoint = { beginning: noHash, index: 1, logRoot: noHash, stateHash: noHash };
 const bodies: readonly Body[] = [
   termStart(roster, { cold: true }),
-  { kind: "rejoin", ...bootOf(1, 2) },
+  { kind: "rejoin", ...makeBoot(1, 2) },
   command(1, 2, 3),
   { kind: "mark" },
   { kind: "checkpoint", checkpoint },
@@ -103,10 +107,10 @@ test.each(bodies)("3.2 the hash of a $kind covers the hash before it and its byt
 });
 
 test("3.2 the bytes that are hashed are the bytes that are sent and stored", () => {
-  const cluster = serving([a, b, c]);
+  const cluster = createServingCluster([a, b, c]);
   const effects = cluster.take(a, propose(9));
-  const [sent] = messagesOf(effects, "append", b);
-  const [write] = ofKind(effects, "persist")[0]?.writes ?? [];
+  const [sent] = findMessages(effects, "append", b);
+  const [write] = findEffects(effects, "persist")[0]?.writes ?? [];
   const own = cluster.replica(a).log.shared.at(-1);
   expect(sent?.entries).toEqual([own]);
   expect(write).toEqual({ kind: "entries", after: 1, entries: [own] });
@@ -114,8 +118,8 @@ test("3.2 the bytes that are hashed are the bytes that are sent and stored", () 
 });
 
 test("3.6 a snapshot carries the valid boots, and the tree over the entries that it replaces", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 0 });
-  const again = bootOf(1, 2);
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0 });
+  const again = makeBoot(1, 2);
   cluster.start(again, cluster.crash(b));
   cluster.deliver();
   const { commitIndex, log } = cluster.replica(a);
@@ -125,7 +129,7 @@ test("3.6 a snapshot carries the valid boots, and the tree over the entries that
 
   const { snapshot } = cluster.replica(a);
   expect(snapshot?.tree).toEqual(extend(emptyFrontier, hashes, sha256Tree));
-  const fresh = boot(setupOf(c), { ...nothing, snapshot: snapshot ?? null }, 0);
+  const fresh = boot(makeSetup(c), { ...emptyDisk, snapshot: snapshot ?? null }, 0);
   expect(fresh.log.shared).toEqual([]);
   expect(validBoot(fresh.membership, roster, b.member)).toBe(again.bootKey);
   expect(fresh.membership.named).toEqual(new Set([a, b, c, again].map(({ bootKey }) => bootKey)));
@@ -133,16 +137,16 @@ test("3.6 a snapshot carries the valid boots, and the tree over the entries that
 });
 
 test("3.6 a snapshot's membership is that at the snapshot's last index", () => {
-  const cluster = serving([a, b, c], { retainedEntries: 0 });
+  const cluster = createServingCluster([a, b, c], { retainedEntries: 0 });
   cluster.take(a, propose(1));
   cluster.deliver();
-  const again = bootOf(1, 2);
+  const again = makeBoot(1, 2);
   cluster.start(again, cluster.crash(b));
   cluster.deliver();
   expect(cluster.replica(a).commitIndex).toBe(3);
   cluster.take(a, { kind: "state-captured", index: 2, state: Uint8Array.of(7) });
   const { snapshot, log } = cluster.replica(a);
   expect(snapshot?.membership.valid.get(b.member)).toBe(b.bootKey);
-  const fresh = boot(setupOf(c), { ...nothing, snapshot, entries: log.shared }, 0);
+  const fresh = boot(makeSetup(c), { ...emptyDisk, snapshot, entries: log.shared }, 0);
   expect(validBoot(fresh.membership, roster, b.member)).toBe(again.bootKey);
 });

@@ -15,7 +15,7 @@ import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import type { Identity } from "../../../support/authority.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { client } from "../etcd/client.ts";
-import { host, speak, start } from "../wire.ts";
+import { host, setServerTls, start } from "../wire.ts";
 
 const [unit, name] = ["a1".repeat(20), "c0".repeat(32)];
 const user = `${unit}/${name}`;
@@ -26,11 +26,11 @@ const key = keys.privateKey.export({ type: "pkcs8", format: "pem" }).toString();
 beforeAll(async () => {
   const { certificate, privateKey } = await createTlsIdentity(host);
   const clientAuthorities = [certifyClientAuthority()];
-  speak({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
+  setServerTls({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
 });
-afterAll(() => speak(null));
+afterAll(() => setServerTls(null));
 
-/** A node that believes every quote. */
+/** A node that accepts every quote. */
 async function startStore(admit: NodeApi["admit"] = async () => ({ user, publicKey })) {
   const store = loneStore({ rootPassword: "" });
   const { ask } = client({ store }, "root");
@@ -41,26 +41,30 @@ async function startStore(admit: NodeApi["admit"] = async () => ({ user, publicK
   onTestFinished(() => agent.destroy());
   async function post(path: string, body: object, identity: Partial<Identity> = {}) {
     const headers = { "content-type": "application/json" };
-    const where = { host, port: server.port, path, method: "POST", headers, agent };
-    const asked = request({ ...where, ...identity, rejectUnauthorized: false });
-    asked.end(JSON.stringify(body));
+    const target = { host, port: server.port, path, method: "POST", headers, agent };
+    const httpRequest = request({ ...target, ...identity, rejectUnauthorized: false });
+    httpRequest.end(JSON.stringify(body));
     return JSON.parse(
-      (await readResponseBody(await waitForResponse(asked), 65_536)).toString(),
-    ) as Answer;
+      (await readResponseBody(await waitForResponse(httpRequest), 65_536)).toString(),
+    ) as ResponseBody;
   }
   const prove = async () => post("/admission", { nonce: (await post("/admission", {})).nonce });
   return { ask, post, prove, clock };
 }
-type Answer = { readonly nonce?: string; readonly certificate?: string; readonly user?: string };
+type ResponseBody = {
+  readonly nonce?: string;
+  readonly certificate?: string;
+  readonly user?: string;
+};
 
-const ownRights = ["/v3/auth/user/get", { name: user }] as const;
+const getOwnUser = ["/v3/auth/user/get", { name: user }] as const;
 
 test("a workload's certificate identifies it as a user, and can be exchanged for a token", async () => {
   const { post, prove } = await startStore();
-  expect(await post(...ownRights)).toMatchObject({ error: "etcdserver: user name is empty" });
+  expect(await post(...getOwnUser)).toMatchObject({ error: "etcdserver: user name is empty" });
   const { certificate: cert = "", ...admitted } = await prove();
   expect(admitted).toEqual({ user });
-  expect(await post(...ownRights, { cert, key })).toHaveProperty("header");
+  expect(await post(...getOwnUser, { cert, key })).toHaveProperty("header");
   expect(await post("/login", {}, { cert, key })).toHaveProperty("token");
   expect(await post("/login", {})).toMatchObject({ status: 400 });
 });
@@ -69,9 +73,9 @@ test("a certificate from a clock that was ahead is refused after the correction"
   const { post, prove, clock } = await startStore();
   clock.aheadMs = 2 * 86_400_000;
   const { certificate: cert = "" } = await prove();
-  expect(await post(...ownRights, { cert, key })).toHaveProperty("header");
+  expect(await post(...getOwnUser, { cert, key })).toHaveProperty("header");
   clock.aheadMs = 0;
-  expect(await post(...ownRights, { cert, key })).toMatchObject({
+  expect(await post(...getOwnUser, { cert, key })).toMatchObject({
     error: "etcdserver: user name is empty",
   });
 });
@@ -90,8 +94,8 @@ test("a nonce is accepted once, and a made-up one never", async () => {
   const { nonce } = await post("/admission", {});
   expect(await post("/admission", { nonce })).toHaveProperty("certificate");
   for (const again of [nonce, randomBytes(32).toString("hex"), undefined, 5]) {
-    const answer = await post("/admission", { nonce: again, quote: "04" });
-    expect(answer).toMatchObject({ code: "login.refused", status: 401 });
+    const response = await post("/admission", { nonce: again, quote: "04" });
+    expect(response).toMatchObject({ code: "login.refused", status: 401 });
   }
 });
 
@@ -107,7 +111,7 @@ test.each<[string, KeyObject]>([
     const cert = certifyClient(authority, { unit, name }, of);
     for (const _ of [1, 2]) {
       const refused = { error: "etcdserver: user name is empty" };
-      expect(await post(...ownRights, { cert, key })).toMatchObject(refused);
+      expect(await post(...getOwnUser, { cert, key })).toMatchObject(refused);
     }
   },
 );

@@ -1,11 +1,11 @@
-/** Callers that have not identified themselves learn how to do so, but not that somebody else has the permission. */
+/** Anonymous callers are told how to authenticate, but not that another user has the permission. */
 import { expect, test } from "vitest";
 import { createDenialHandler } from "../../../../node/src/http/auth/caller.ts";
 import { problemResponse } from "../../../../node/src/http/message/problem.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 
-const answerTo = (token: string | undefined, error: Error) => {
+const respondToDenial = (token: string | undefined, error: Error) => {
   try {
     return createDenialHandler({ token, socket: null })(error);
   } catch (refused) {
@@ -22,15 +22,15 @@ const denials = [
 
 test.each(denials)("$message: without a token it is 401, with one 403", (denial) => {
   for (const none of [undefined, ""]) {
-    const asked = answerTo(none, denial);
-    expect(asked).toMatchObject({ status: 401, headers: { "www-authenticate": "Bearer" } });
-    expect(asked.detail).toContain("no token: expected the header Authorization: Bearer …");
+    const response = respondToDenial(none, denial);
+    expect(response).toMatchObject({ status: 401, headers: { "www-authenticate": "Bearer" } });
+    expect(response.detail).toContain("no token: expected the header Authorization: Bearer …");
   }
   const denied = { status: 403, code: "command.denied", detail: denial.message };
-  expect(answerTo("somebody's", denial)).toMatchObject(denied);
+  expect(respondToDenial("somebody's", denial)).toMatchObject(denied);
 });
 
 test("an error that is not about permissions is passed on unchanged", () => {
   const error = new CallError({ code: "leader.unknown" }, "nobody leads");
-  expect(answerTo(undefined, error)).toMatchObject({ status: 503, code: "leader.unknown" });
+  expect(respondToDenial(undefined, error)).toMatchObject({ status: 503, code: "leader.unknown" });
 });

@@ -14,15 +14,15 @@ import { fixture, leaderUrl, status } from "../fixture.ts";
 
 const account = privateKeyToAccount(`0x${"17".repeat(32)}`);
 const stranger = privateKeyToAccount(`0x${"18".repeat(32)}`);
-const own = account.address.toLowerCase();
-const place: LoginDomain = {
+const ownAddress = account.address.toLowerCase();
+const loginDomain: LoginDomain = {
   endpoint: leaderUrl,
   chainId: status.chain.id ?? 0,
   contract: status.chain.contract ?? "",
 };
-const nobodyYet = { rootPassword: "" };
+const noRootPassword = { rootPassword: "" };
 
-type Answer = {
+type LoginResponse = {
   readonly status: number;
   readonly text: string;
   readonly message?: string;
@@ -31,20 +31,20 @@ type Answer = {
 };
 
 /** A node whose contract currently belongs to `owner()`. */
-function node(
+function createNode(
   owner: () => string,
   overrides: Partial<NodeApi> = {},
   more: Partial<AppOptions> = {},
 ) {
   const contractRoles = (name: string) => (name === owner() ? ["root"] : []);
-  const store = loneStore({ ...nobodyYet, contractRoles });
+  const store = loneStore({ ...noRootPassword, contractRoles });
   const app = createApp({ ...fixture({ store, ...overrides }), ...more });
-  async function login(body: object, url = "/login"): Promise<Answer> {
+  async function login(body: object, url = "/login"): Promise<LoginResponse> {
     const headers = { "content-type": "application/json" };
     const init = { method: "POST", headers, body: JSON.stringify(body) };
     const response = await app.request(url, init);
     const text = await response.text();
-    return { ...(JSON.parse(text) as Omit<Answer, "text">), status: response.status, text };
+    return { ...(JSON.parse(text) as Omit<LoginResponse, "text">), status: response.status, text };
   }
   const messageFor = async (address: string) => (await login({ address })).message ?? "";
   async function signIn(signer = account) {
@@ -57,36 +57,38 @@ function node(
 }
 
 test("the contract's owner is root for as long as it is the owner", async () => {
-  let owner = own;
-  const { store, signIn, countWith } = node(() => owner);
-  const { status: answered, token = "" } = await signIn();
-  expect(answered).toBe(200);
+  let owner = ownAddress;
+  const { store, signIn, countWith } = createNode(() => owner);
+  const { status: httpStatus, token = "" } = await signIn();
+  expect(httpStatus).toBe(200);
   expect(await countWith(token)).toBe(200);
   expect(await countWith("")).toBe(401);
-  const asked = client({ store }, own).ask("etcdserverpb.Auth/UserGet", { name: account.address });
-  expect(await asked).toMatchObject({ roles: ["root"] });
+  const userResponse = client({ store }, ownAddress).ask("etcdserverpb.Auth/UserGet", {
+    name: account.address,
+  });
+  expect(await userResponse).toMatchObject({ roles: ["root"] });
   owner = stranger.address.toLowerCase();
   expect(await countWith(token)).toBe(401);
   expect(await signIn()).toMatchObject({ status: 401, code: "login.refused" });
 });
 
 test("a wallet's address identifies its user, in whatever letter case the user was added", async () => {
-  const { store, signIn, countWith } = node(() => own);
+  const { store, signIn, countWith } = createNode(() => ownAddress);
   expect(await signIn(stranger)).toMatchObject({ status: 401 });
   const user = { name: stranger.address, options: { no_password: true } };
-  await client({ store }, own).ask("etcdserverpb.Auth/UserAdd", user);
+  await client({ store }, ownAddress).ask("etcdserverpb.Auth/UserAdd", user);
   const { token = "" } = await signIn(stranger);
   // The caller is known, but has no permissions yet.
   expect(await countWith(token)).toBe(403);
 });
 
 test("the login message is valid Sign-In with Ethereum", async () => {
-  const message = await node(() => own).messageFor(own);
-  const said = parseSiweMessage(message);
-  expect(said).toMatchObject({ address: account.address, domain: new URL(leaderUrl).host });
-  expect(said).toMatchObject({ chainId: 31_337, uri: leaderUrl, version: "1" });
-  const { address = "0x", domain = "", uri = "", chainId = 0, nonce = "" } = said;
-  const again = { ...said, address, domain, uri, chainId, nonce, version: "1" as const };
+  const message = await createNode(() => ownAddress).messageFor(ownAddress);
+  const parsed = parseSiweMessage(message);
+  expect(parsed).toMatchObject({ address: account.address, domain: new URL(leaderUrl).host });
+  expect(parsed).toMatchObject({ chainId: 31_337, uri: leaderUrl, version: "1" });
+  const { address = "0x", domain = "", uri = "", chainId = 0, nonce = "" } = parsed;
+  const again = { ...parsed, address, domain, uri, chainId, nonce, version: "1" as const };
   expect(createSiweMessage(again)).toBe(message);
 });
 
@@ -96,21 +98,21 @@ test.each<[string, Partial<LoginDomain>]>([
   ["chain", { chainId: 1 }],
   ["cluster", { contract: `0x${"34".repeat(20)}` }],
 ])("a signature for another %s is refused", async (_what, other) => {
-  const { login, messageFor } = node(() => own);
-  const offered = parseSiweMessage(await messageFor(own));
+  const { login, messageFor } = createNode(() => ownAddress);
+  const offered = parseSiweMessage(await messageFor(ownAddress));
   const issuedAt = offered.issuedAt?.toISOString() ?? "";
-  const words = { address: own, nonce: offered.nonce ?? "", issuedAt };
+  const fields = { address: ownAddress, nonce: offered.nonce ?? "", issuedAt };
   const sign = async (at: LoginDomain) => {
-    const message = formatLoginMessage(at, words);
+    const message = formatLoginMessage(at, fields);
     return login({ message, signature: await account.signMessage({ message }) });
   };
-  expect(await sign({ ...place, ...other })).toMatchObject({ status: 401 });
-  expect(await sign(place)).toMatchObject({ status: 200 });
+  expect(await sign({ ...loginDomain, ...other })).toMatchObject({ status: 401 });
+  expect(await sign(loginDomain)).toMatchObject({ status: 200 });
 });
 
 test("a signature is valid once, for its own wallet, and only over the whole message", async () => {
-  const { login, messageFor } = node(() => own);
-  const message = await messageFor(own);
+  const { login, messageFor } = createNode(() => ownAddress);
+  const message = await messageFor(ownAddress);
   const signature = await account.signMessage({ message });
   const refusals: readonly (readonly [object, RegExp])[] = [
     [{ message, signature: await stranger.signMessage({ message }) }, /the signature/],
@@ -121,34 +123,34 @@ test("a signature is valid once, for its own wallet, and only over the whole mes
     [{ message: "", signature }, /the message/],
     [{ message: message.replace(account.address, "nobody"), signature }, /the message/],
   ];
-  for (const [body, why] of refusals) {
-    const answer = await login(body);
-    expect(answer.status, answer.text).toBe(401);
-    expect(answer.detail).toMatch(why);
+  for (const [body, reason] of refusals) {
+    const response = await login(body);
+    expect(response.status, response.text).toBe(401);
+    expect(response.detail).toMatch(reason);
   }
   expect(await login({ message, signature })).toMatchObject({ status: 200 });
   expect((await login({ message, signature })).detail).toMatch(/the nonce/);
 });
 
 test("a hardware wallet's signature with v 0 or 1 is accepted", async () => {
-  const { login, messageFor } = node(() => own);
-  const message = await messageFor(own);
+  const { login, messageFor } = createNode(() => ownAddress);
+  const message = await messageFor(ownAddress);
   const signed = await account.signMessage({ message });
   const signature = signed.replace(/1b$/, "00").replace(/1c$/, "01");
   expect(await login({ message, signature })).toMatchObject({ status: 200 });
 });
 
 test("a signature may be pasted with blanks around it, and in capitals", async () => {
-  const { login, messageFor } = node(() => own);
-  const message = await messageFor(own);
+  const { login, messageFor } = createNode(() => ownAddress);
+  const message = await messageFor(ownAddress);
   const signature = ` ${(await account.signMessage({ message })).toUpperCase()}\n`;
   expect(await login({ message, signature })).toMatchObject({ status: 200 });
 });
 
 test("wrong signatures for an address without code get 401, and cause only one contract call", async () => {
   const callContract = vi.fn<AppOptions["callContract"]>().mockResolvedValue("0x");
-  const { login, messageFor } = node(() => own, {}, { callContract });
-  const message = await messageFor(own);
+  const { login, messageFor } = createNode(() => ownAddress, {}, { callContract });
+  const message = await messageFor(ownAddress);
   const signature = await stranger.signMessage({ message });
   for (let nth = 0; nth < 7; nth += 1) {
     expect(await login({ message, signature })).toMatchObject({ status: 401 });
@@ -160,7 +162,7 @@ test("a multisig that owns the contract is root if it confirms the signature, an
   const multisig = `0x${"5a".repeat(20)}`;
   const signature = `0x${"ab".repeat(130)}` as const;
   const callContract = vi.fn<AppOptions["callContract"]>();
-  const { login, messageFor, countWith } = node(() => multisig, {}, { callContract });
+  const { login, messageFor, countWith } = createNode(() => multisig, {}, { callContract });
   const message = await messageFor(multisig);
   callContract.mockRejectedValueOnce(new Error("no endpoint answers"));
   expect(await login({ message, signature })).toMatchObject({ status: 503 });
@@ -183,8 +185,8 @@ test.each([
   ["https://other.example", false],
   ["http://localhost:1", false],
 ])("the text names the site %s only if that is trusted: %s", async (site, isNamed) => {
-  const { login } = node(() => own, {}, { origins: ["https://listed.example"] });
-  const { message = "" } = await login({ address: own }, `${site}/login`);
+  const { login } = createNode(() => ownAddress, {}, { origins: ["https://listed.example"] });
+  const { message = "" } = await login({ address: ownAddress }, `${site}/login`);
   const { host, origin } = new URL(isNamed ? site : leaderUrl);
   expect(parseSiweMessage(message)).toMatchObject({ domain: host, uri: origin });
   const signature = await account.signMessage({ message });
@@ -197,13 +199,16 @@ test.each([
   [{ address: 5 }, "address"],
   [{ name: "root" }, "name"],
 ])("the body %j is refused with what was expected", async (body, name) => {
-  const { status: answered, text } = await node(() => own).login(body);
-  expect(answered).toBe(400);
+  const { status: httpStatus, text } = await createNode(() => ownAddress).login(body);
+  expect(httpStatus).toBe(400);
   expect(text).toContain(`${name}`);
 });
 
 test("login fails with 503 until the node knows its cluster", async () => {
   const chain = { ...status.chain, contract: null };
-  const { login } = node(() => own, { status: () => ({ ...status, chain }) });
-  expect(await login({ address: own })).toMatchObject({ status: 503, code: "node.unavailable" });
+  const { login } = createNode(() => ownAddress, { status: () => ({ ...status, chain }) });
+  expect(await login({ address: ownAddress })).toMatchObject({
+    status: 503,
+    code: "node.unavailable",
+  });
 });

@@ -1,4 +1,4 @@
-/** A client's certificate says which user it is, in every protocol. */
+/** A client's certificate identifies its user, in every protocol. */
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { Agent, request } from "node:https";
@@ -10,10 +10,21 @@ import {
 } from "../../../../node/src/runtime/calls/httpResponse.ts";
 import { certifyClientAuthority } from "../../../../node/src/transport/certificate.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
-import { createAuthority, type Identity, type Wanted } from "../../../support/authority.ts";
+import {
+  type CertificateOptions,
+  createAuthority,
+  type Identity,
+} from "../../../support/authority.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { client } from "../etcd/client.ts";
-import { held, host, increment, nextAnswer, speak, start } from "../wire.ts";
+import {
+  createBlockingService,
+  host,
+  increment,
+  nextResponse,
+  setServerTls,
+  start,
+} from "../wire.ts";
 
 const key = Buffer.from("dstack-cluster/counter").toString("base64");
 const wallet = `0x${"17".repeat(20)}`;
@@ -23,9 +34,9 @@ beforeAll(async () => {
   operators = await createAuthority();
   const { certificate, privateKey } = await createTlsIdentity(host);
   const clientAuthorities = [certifyClientAuthority(), operators.certificate];
-  speak({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
+  setServerTls({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
 });
-afterAll(() => speak(null));
+afterAll(() => setServerTls(null));
 
 /** A store in which ada has no permissions yet, and the wallet is root. */
 async function startStore() {
@@ -43,9 +54,9 @@ async function startStore() {
       headers = {},
     ) {
       const options = { host, port, path, method: "POST", agent: false, ...identity };
-      const asked = request({ ...options, headers, rejectUnauthorized: false });
-      asked.end(JSON.stringify(body));
-      return (await readResponseBody(await waitForResponse(asked), 65_536)).toString();
+      const httpRequest = request({ ...options, headers, rejectUnauthorized: false });
+      httpRequest.end(JSON.stringify(body));
+      return (await readResponseBody(await waitForResponse(httpRequest), 65_536)).toString();
     },
     async postOverHttp2(path: string, identity: Partial<Identity>) {
       const options = { ...identity, rejectUnauthorized: false };
@@ -63,7 +74,7 @@ async function startStore() {
       // The key "a".
       stream.end(Buffer.from("00000000030a0161", "hex"));
       stream.resume();
-      // A refusal is a single frame: its head contains what otherwise follows an answer.
+      // A refusal is a single frame: its headers contain what would otherwise be the trailers.
       const [refusal] = (await once(stream, "response")) as [Record<string, string>];
       return decodeURIComponent(refusal["grpc-message"] ?? "");
     },
@@ -71,7 +82,7 @@ async function startStore() {
 }
 
 const denied = "etcdserver: permission denied";
-const nobody = "etcdserver: user name is empty";
+const anonymousError = "etcdserver: user name is empty";
 
 test("a certificate's common name is the user, in JSON and in gRPC", async () => {
   const { post, postOverHttp2, range } = await startStore();
@@ -84,14 +95,14 @@ test("a certificate's common name is the user, in JSON and in gRPC", async () =>
   expect(await post("/v3/auth/user/list", {}, root)).toContain('"users":["ada"]');
   expect(await range(root)).toBe("");
   expect(await postOverHttp2("/v3/auth/user/list", root)).toContain('"users":["ada"]');
-  expect(await postOverHttp2("/v3/auth/user/list", {})).toContain(nobody);
+  expect(await postOverHttp2("/v3/auth/user/list", {})).toContain(anonymousError);
   expect(await post("/increment", {}, root)).not.toContain("unauthorized");
 });
 
 test("a client without a certificate is anonymous", async () => {
   const { post, range } = await startStore();
-  expect(await post("/v3/kv/range", { key }, {})).toContain(nobody);
-  expect(await range({})).toBe(nobody);
+  expect(await post("/v3/kv/range", { key }, {})).toContain(anonymousError);
+  expect(await range({})).toBe(anonymousError);
 });
 
 test("a token takes precedence over a certificate, even an invalid token", async () => {
@@ -112,39 +123,39 @@ test("a web page cannot use the browser's client certificate", async () => {
   }
 });
 
-test.each<[string, Wanted]>([
+test.each<[string, CertificateOptions]>([
   ["has ended", { subject: "CN=root", endsInMs: -1_000 }],
   ["is for servers", { subject: "CN=root", isForServers: true }],
   ["names two users", { subject: "CN=ada, CN=root" }],
   ["names nobody", { subject: "O=root" }],
   ["names a wallet, which signs for itself", { subject: `CN=${wallet}` }],
-])("a certificate that %s leaves its client anonymous", async (_what, wanted) => {
+])("a certificate that %s leaves its client anonymous", async (_what, certificateOptions) => {
   const { post, range } = await startStore();
-  const identity = await operators.issue(wanted);
-  expect(await post("/v3/auth/user/list", {}, identity)).toContain(nobody);
-  expect(await range(identity)).toBe(nobody);
+  const identity = await operators.issue(certificateOptions);
+  expect(await post("/v3/auth/user/list", {}, identity)).toContain(anonymousError);
+  expect(await range(identity)).toBe(anonymousError);
 });
 
 test("a certificate from another authority with the same name leaves its client anonymous", async () => {
   const { post } = await startStore();
   const others = await createAuthority();
   const identity = await others.issue({ subject: "CN=root" });
-  expect(await post("/v3/auth/user/list", {}, identity)).toContain(nobody);
+  expect(await post("/v3/auth/user/list", {}, identity)).toContain(anonymousError);
 });
 
 test("a client with an untrusted certificate still gets the response to its request", async () => {
-  const { service, arrived, letGo } = held();
+  const { service, arrived, letGo } = createBlockingService();
   const { server } = await start(service);
   const identity = await (await createAuthority()).issue({ subject: "CN=root" });
   const socket = connectTls({ host, port: server.port, rejectUnauthorized: false, ...identity });
   onTestFinished(() => void socket.destroy());
   // Sent before the handshake is complete, so that both arrive together.
   socket.write(increment("/increment", ["authorization: token"]));
-  const answer = nextAnswer(socket);
+  const response = nextResponse(socket);
   await arrived;
   await new Promise(setImmediate);
   letGo();
-  expect(await answer).toMatch(/^HTTP\/1.1 200 /);
+  expect(await response).toMatch(/^HTTP\/1.1 200 /);
 });
 
 test("a certificate that expires makes its client anonymous, even on an open connection", async () => {
@@ -162,6 +173,6 @@ test("a certificate that expires makes its client anonymous, even on an open con
   expect(Math.abs(tokenEndsMs - endsMs)).toBeLessThan(60_000);
   vi.useFakeTimers({ toFake: ["Date"], now: endsMs + 1_000 });
   onTestFinished(() => void vi.useRealTimers());
-  expect(await post("/v3/auth/user/list", {}, root)).toContain(nobody);
+  expect(await post("/v3/auth/user/list", {}, root)).toContain(anonymousError);
   expect(await signIn()).toContain("address: expected");
 });

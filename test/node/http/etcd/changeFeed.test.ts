@@ -11,7 +11,7 @@ import { fixture } from "../fixture.ts";
 import { base64, client, patience } from "./client.ts";
 
 /** A member that counts its reads and subscribers. */
-function member() {
+function createCountingMember() {
   const lone = loneStore();
   const counts = { reads: 0, subscribers: 0 };
   const store: StoreAccess = {
@@ -37,13 +37,13 @@ function member() {
   function openStream(caller: string | null = null) {
     const responses: WatchResponse[] = [];
     let keepsUp = true;
-    const conversation = watch(
+    const handler = watch(
       { service, signal: ending.signal, caller, address: "" },
       { send: (response) => responses.push(response) > 0 && keepsUp, end: () => undefined },
     );
     return {
       responses,
-      request: (body: object) => conversation.receive(fromJson(watchRequest, body)),
+      request: (body: object) => handler.receive(fromJson(watchRequest, body)),
       revisionsOf: (id: number) =>
         responses
           .filter(({ watch_id }) => watch_id === id)
@@ -53,7 +53,7 @@ function member() {
       },
       drain() {
         keepsUp = true;
-        conversation.drained();
+        handler.drained();
       },
     };
   }
@@ -75,7 +75,7 @@ function member() {
 const prefix = (name: string) => ({ key: base64(`${name}/`), range_end: base64(`${name}0`) });
 
 test("a write wakes no stream that watches other keys, and closed streams leave nothing behind", async () => {
-  const { put, openStream, readsForPuts, counts, ending } = member();
+  const { put, openStream, readsForPuts, counts, ending } = createCountingMember();
   const streams = Array.from({ length: 100 }, (_, at) => {
     const stream = openStream();
     stream.request({ create_request: { key: base64(`key${at}`) } });
@@ -94,7 +94,7 @@ test("a write wakes no stream that watches other keys, and closed streams leave 
 });
 
 test("a write wakes no client that waits for a lock", async () => {
-  const { ask, readsForPuts, ending } = member();
+  const { ask, readsForPuts, ending } = createCountingMember();
   const lock = () => ask("v3lockpb.Lock/Lock", { name: base64("l") }, { signal: ending.signal });
   const { key } = await lock();
   const waiting = Array.from({ length: 50 }, () => lock().catch(() => null));
@@ -108,7 +108,7 @@ test("a write wakes no client that waits for a lock", async () => {
 });
 
 test("an idle watch outlasts a compaction and reports the newest revision; one that lags is cancelled", async () => {
-  const { ask, put, openStream } = member();
+  const { ask, put, openStream } = createCountingMember();
   const [idle, lagging] = [openStream(), openStream()];
   idle.request({ create_request: { key: base64("quiet") } });
   lagging.lag();
@@ -126,7 +126,7 @@ test("an idle watch outlasts a compaction and reports the newest revision; one t
 });
 
 test("an idle watch is cancelled when its permission is revoked", async () => {
-  const { ask, openStream } = member();
+  const { ask, openStream } = createCountingMember();
   const auth = (method: string, body: object) =>
     ask(`etcdserverpb.Auth/${method}`, body, { caller: "root" });
   for (const name of ["root", "reader"]) {
@@ -164,7 +164,7 @@ test("each watch gets all its changes once and in order, while its client lags a
   );
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 15, maxLength: 30 }), async (steps) => {
-      const { ask, openStream, ending } = member();
+      const { ask, openStream, ending } = createCountingMember();
       const stream = openStream();
       const revisions: { name: string; keyCount: number; revision: number }[] = [];
       const watches: { name: string; isPrefix: boolean; start: number }[] = [];

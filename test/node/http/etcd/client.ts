@@ -14,8 +14,9 @@ export const patience = { timeout: patienceMs, interval: 5 };
 type Asking = { readonly signal?: AbortSignal; readonly caller?: string | null };
 
 /**
- * @param by the caller, unless a call names one
- * @param token the token with which streams begin
+ * @param defaultCaller the caller, unless a call names one
+ *
+ * @param token the token that streams are opened with
  */
 export function client(overrides: Partial<NodeApi> = {}, by: string | null = null, token = "") {
   const { service, asked } = fixture({ store: loneStore(), ...overrides });
@@ -25,26 +26,31 @@ export function client(overrides: Partial<NodeApi> = {}, by: string | null = nul
     async ask(path: string, body: object, { signal = never, caller = by }: Asking = {}) {
       const method = calls[path];
       if (method === undefined) throw new Error(`there is no ${path}`);
-      const answer = await method
+      const result = await method
         .run({ service, signal, caller, address: "" }, fromJson(method.request, body))
         .catch((error: unknown) => Promise.reject(new Error(toFailure(error).message)));
-      return toJson(method.response, answer) as Readonly<Record<string, unknown>>;
+      return toJson(method.response, result) as Readonly<Record<string, unknown>>;
     },
-    /** @param take returns whether the client keeps up */
-    listen(path: string, body: object, signal: AbortSignal, take: (answer: object) => boolean) {
+    /** @param onResponse returns whether the client keeps up */
+    listen(
+      path: string,
+      body: object,
+      signal: AbortSignal,
+      onResponse: (result: object) => boolean,
+    ) {
       const streaming = streams[path];
       if (streaming === undefined) throw new Error(`there is no ${path}`);
       const { request, response } = streaming;
       return new Promise<void>((resolve, reject) => {
-        const conversation = openStreamHandler(
+        const handler = openStreamHandler(
           streaming,
           { service, signal, caller: by, token, address: "" },
           {
-            send: (answer) => take(toJson(response, answer)),
+            send: (result) => onResponse(toJson(response, result)),
             end: (error) => (error === undefined ? resolve() : reject(error)),
           },
         );
-        conversation?.receive(fromJson(request, body));
+        handler?.receive(fromJson(request, body));
       });
     },
   };

@@ -6,7 +6,7 @@ import { base64, client } from "./client.ts";
 
 const keyCount = 5_120;
 const perTransaction = 128;
-const all = { key: base64("k"), range_end: base64("l"), count_only: true };
+const wholeRange = { key: base64("k"), range_end: base64("l"), count_only: true };
 const compacted = "etcdserver: mvcc: required revision has been compacted";
 
 afterEach(() => vi.restoreAllMocks());
@@ -27,7 +27,7 @@ function interruptedAfter(stepsBefore: number) {
   }
   async function compactTo(revision: string): Promise<void> {
     await ask("etcdserverpb.KV/Compact", { revision });
-    // Each commit forgets a thousand versions.
+    // Each commit removes a thousand old versions.
     for (let commits = 0; commits < 16; commits += 1) {
       await ask("etcdserverpb.KV/Put", { key: base64("other") });
     }
@@ -43,11 +43,11 @@ function interruptedAfter(stepsBefore: number) {
 }
 
 const oldReads = [
-  ["a range", "KV/Range", (revision: string) => ({ ...all, revision })],
+  ["a range", "KV/Range", (revision: string) => ({ ...wholeRange, revision })],
   [
     "a txn",
     "KV/Txn",
-    (revision: string) => ({ success: [{ request_range: { ...all, revision } }] }),
+    (revision: string) => ({ success: [{ request_range: { ...wholeRange, revision } }] }),
   ],
   ["a hash", "Maintenance/HashKV", (revision: string) => ({ revision })],
 ] as const;
@@ -67,7 +67,9 @@ for (const stepsBefore of [0, 1]) {
     const { ask, putAll, compactTo, interrupt } = interruptedAfter(stepsBefore);
     await putAll("old");
     interrupt(async () => compactTo(await putAll("new")));
-    expect(await ask("etcdserverpb.KV/Range", all)).toMatchObject({ count: String(keyCount) });
+    expect(await ask("etcdserverpb.KV/Range", wholeRange)).toMatchObject({
+      count: String(keyCount),
+    });
   });
 
   test(`a hash of the newest revision restarts if a compaction passes it after ${stepsBefore} steps`, async () => {

@@ -2,11 +2,11 @@
 import { expect, test } from "vitest";
 import { base64, client, patience } from "./client.ts";
 
-function contenders() {
+function createLockClient() {
   const { ask, listen } = client();
   const lease = async (ID: string) => ask("etcdserverpb.Lease/LeaseGrant", { ID, TTL: "100" });
-  const lock = (owner: string, asking?: { readonly signal: AbortSignal }) =>
-    ask("v3lockpb.Lock/Lock", { name: base64("work"), lease: owner }, asking);
+  const lock = (owner: string, options?: { readonly signal: AbortSignal }) =>
+    ask("v3lockpb.Lock/Lock", { name: base64("work"), lease: owner }, options);
   const keys = async () => {
     const all = { key: base64("\0"), range_end: base64("\0") };
     const { kvs = [] } = (await ask("etcdserverpb.KV/Range", all)) as { kvs?: { key: string }[] };
@@ -16,7 +16,7 @@ function contenders() {
 }
 
 test("a lock is granted in the order of the requests", async () => {
-  const { ask, lease, lock, keys } = contenders();
+  const { ask, lease, lock, keys } = createLockClient();
   const order: string[] = [];
   for (const owner of ["10", "9", "8"]) await lease(owner);
   const first = await lock("10");
@@ -36,14 +36,14 @@ test("a lock is granted in the order of the requests", async () => {
 });
 
 test("a lease that requests a lock twice holds it once", async () => {
-  const { lease, lock, keys } = contenders();
+  const { lease, lock, keys } = createLockClient();
   await lease("7");
   expect(await lock("7")).toEqual(await lock("7"));
   expect(await keys()).toEqual(["work/7"]);
 });
 
 test("a client that disconnects while waiting for a lock leaves no key behind", async () => {
-  const { lease, lock, keys } = contenders();
+  const { lease, lock, keys } = createLockClient();
   for (const owner of ["7", "8"]) await lease(owner);
   await lock("7");
   const leaving = new AbortController();
@@ -55,7 +55,7 @@ test("a client that disconnects while waiting for a lock leaves no key behind", 
 });
 
 test("a client whose lease ends while it waits does not get the lock", async () => {
-  const { ask, lease, lock, keys } = contenders();
+  const { ask, lease, lock, keys } = createLockClient();
   for (const owner of ["7", "8"]) await lease(owner);
   await lock("7");
   const waiting = lock("8");
@@ -67,7 +67,7 @@ test("a client whose lease ends while it waits does not get the lock", async () 
 });
 
 test("Observe reports the leader, its proclaimed values and the next leader", async () => {
-  const { ask, listen, lease, keys } = contenders();
+  const { ask, listen, lease, keys } = createLockClient();
   const name = base64("head");
   const campaign = (owner: string, value: string) =>
     ask("v3electionpb.Election/Campaign", { name, lease: owner, value: base64(value) });
@@ -76,19 +76,19 @@ test("Observe reports the leader, its proclaimed values and the next leader", as
   const next = campaign("8", "other");
   await expect.poll(keys, patience).toEqual(["head/7", "head/8"]);
 
-  const told: string[] = [];
-  const ending = new AbortController();
-  void listen("v3electionpb.Election/Observe", { name }, ending.signal, (answer) => {
-    const { kv } = answer as { kv: { value: string } };
-    return told.push(Buffer.from(kv.value, "base64").toString()) > 0;
+  const observed: string[] = [];
+  const controller = new AbortController();
+  void listen("v3electionpb.Election/Observe", { name }, controller.signal, (response) => {
+    const { kv } = response as { kv: { value: string } };
+    return observed.push(Buffer.from(kv.value, "base64").toString()) > 0;
   });
-  await expect.poll(() => told, patience).toEqual(["one"]);
+  await expect.poll(() => observed, patience).toEqual(["one"]);
   for (const value of ["two", "three"]) {
     await ask("v3electionpb.Election/Proclaim", { leader, value: base64(value) });
   }
   await ask("v3electionpb.Election/Resign", { leader });
   await next;
-  await expect.poll(() => told, patience).toEqual(["one", "two", "three", "other"]);
+  await expect.poll(() => observed, patience).toEqual(["one", "two", "three", "other"]);
   await expect(ask("v3electionpb.Election/Proclaim", { leader })).rejects.toThrow(
     "election: not leader",
   );
@@ -97,5 +97,5 @@ test("Observe reports the leader, its proclaimed values and the next leader", as
   });
   await ask("etcdserverpb.Lease/LeaseRevoke", { ID: "8" });
   await expect(ask("v3electionpb.Election/Leader", { name })).rejects.toThrow("no leader");
-  ending.abort();
+  controller.abort();
 });

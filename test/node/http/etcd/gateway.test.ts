@@ -15,7 +15,7 @@ import {
 import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { storeOptions } from "../../../support/raising.ts";
-import { host, nextAnswer, start } from "../wire.ts";
+import { host, nextResponse, start } from "../wire.ts";
 
 type Attempt = () => ReturnType<StoreAccess["executeRequest"]>;
 
@@ -23,13 +23,13 @@ const failing = (fault: CallFault) => () =>
   Promise.reject(new ClusterError(fault, "as the node said"));
 
 async function renewed(): ReturnType<Attempt> {
-  const answer = create(leaseKeepAliveResponse, { ID: 7n, TTL: 20 });
-  const result = Buffer.from(encode(leaseKeepAliveResponse, answer)).toString("latin1");
+  const response = create(leaseKeepAliveResponse, { ID: 7n, TTL: 20 });
+  const result = Buffer.from(encode(leaseKeepAliveResponse, response)).toString("latin1");
   return { index: 9, term: term(3), result };
 }
 
 /** A store with a lease of 20 s, whose ID is 7. */
-async function withLease(): Promise<Pick<StoreAccess, "read">> {
+async function createStoreWithLease(): Promise<Pick<StoreAccess, "read">> {
   const store = loneStore();
   const command = encode(leaseGrantRequest, { ID: 7n, TTL: 20 });
   const request = { caller: null, service: "etcd/lease-grant" };
@@ -44,9 +44,10 @@ async function withLease(): Promise<Pick<StoreAccess, "read">> {
 /** @param attempts the outcome of each command, in order */
 async function startStore(attempts: readonly Attempt[], overrides: Partial<StoreAccess> = {}) {
   const replicated = createReplicated(storeOptions);
-  const left = [...attempts];
+  const remaining = [...attempts];
   const store: StoreAccess = {
-    executeRequest: () => (left.shift() ?? failing({ code: "overloaded", retryAfterMs: 1_000 }))(),
+    executeRequest: () =>
+      (remaining.shift() ?? failing({ code: "overloaded", retryAfterMs: 1_000 }))(),
     read: async (_consistency, read) => replicated.read(read),
     subscribe: replicated.subscribe,
     copy: replicated.copy,
@@ -66,9 +67,9 @@ test("an operation with two requests is refused with advice", async () => {
   const { server } = await start({ store: loneStore() });
   const success = [{ request_range: { key: "YQ==" }, request_put: { key: "YQ==" } }];
   const url = `http://${host}:${server.port}/v3/kv/txn`;
-  const answer = await fetch(url, { method: "POST", body: JSON.stringify({ success }) });
-  expect(answer.status).toBe(400);
-  expect(await answer.text()).toContain("give each an operation of its own");
+  const response = await fetch(url, { method: "POST", body: JSON.stringify({ success }) });
+  expect(response.status).toBe(400);
+  expect(await response.text()).toContain("give each an operation of its own");
 });
 
 test("incomplete bodies count towards the limit on incomplete requests", async () => {
@@ -76,26 +77,26 @@ test("incomplete bodies count towards the limit on incomplete requests", async (
   const head = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 2500000\r\n\r\n";
   const body = Buffer.alloc(2_400_000);
   const sockets = await Promise.all(Array.from({ length: 30 }, open));
-  const answers = sockets.map((socket) => once(socket, "data"));
+  const responses = sockets.map((socket) => once(socket, "data"));
   for (const socket of sockets) socket.write(Buffer.concat([Buffer.from(head), body]));
-  expect(String(await Promise.any(answers))).toMatch(/^HTTP\/1.1 429/);
+  expect(String(await Promise.any(responses))).toMatch(/^HTTP\/1.1 429/);
 });
 
 test("a connection accepts the next request after one that was too large", async () => {
   const { server } = await start({ store: loneStore() });
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   onTestFinished(() => agent.destroy());
-  const statusOf = async (bytes: number) => {
-    const asked = request({ host, port: server.port, path: "/v3/kv/put", method: "POST", agent });
-    asked.end(JSON.stringify({ key: "aw==", value: Buffer.alloc(bytes).toString("base64") }));
-    const [response] = (await once(asked, "response")) as [IncomingMessage];
+  const putBytes = async (bytes: number) => {
+    const pending = request({ host, port: server.port, path: "/v3/kv/put", method: "POST", agent });
+    pending.end(JSON.stringify({ key: "aw==", value: Buffer.alloc(bytes).toString("base64") }));
+    const [response] = (await once(pending, "response")) as [IncomingMessage];
     response.resume();
     await once(response, "end");
-    return [response.statusCode, asked.socket?.localPort];
+    return [response.statusCode, pending.socket?.localPort];
   };
-  const [status, port] = await statusOf(4_000_000);
+  const [status, port] = await putBytes(4_000_000);
   expect(status).toBe(413);
-  expect(await statusOf(4)).toEqual([200, port]);
+  expect(await putBytes(4)).toEqual([200, port]);
 });
 
 test.each([
@@ -117,7 +118,7 @@ test.each([
     const isChunked = head !== "";
     const early = isChunked ? bytes - 1 : 0;
     socket.write(Buffer.alloc(early, " "));
-    const refusal = await nextAnswer(socket);
+    const refusal = await nextResponse(socket);
     expect(refusal).toMatch(
       /^HTTP\/1.1 413 .*"detail":"the body: expected at most 2796202 bytes"/s,
     );
@@ -125,20 +126,20 @@ test.each([
     if (isChunked) socket.write("\r\n0\r\n\r\n");
     const small = JSON.stringify({ key: "aw==" });
     put(`content-length: ${small.length}`, small);
-    expect(await nextAnswer(socket)).toMatch(/^HTTP\/1.1 200 /);
+    expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 200 /);
   },
 );
 
 test("a long response is encoded and written one piece per turn, and has a Content-Length", async () => {
   const { server } = await start({ store: loneStore() });
-  const ask = (path: string, body: object) =>
+  const post = (path: string, body: object) =>
     fetch(`http://${host}:${server.port}/v3/${path}`, {
       method: "POST",
       body: JSON.stringify(body),
     });
   const value = Buffer.alloc(300_000, "x").toString("base64");
   const keys = ["YQ==", "Yg==", "Yw==", "ZA=="];
-  for (const key of keys) await ask("kv/put", { key, value });
+  for (const key of keys) await post("kv/put", { key, value });
   let turn = 0;
   let next = setImmediate(function count() {
     turn += 1;
@@ -157,7 +158,7 @@ test("a long response is encoded and written one piece per turn, and has a Conte
     clearImmediate(next);
     spy.mockRestore();
   });
-  const response = await ask("kv/range", { key: "YQ==", range_end: "ZQ==" });
+  const response = await post("kv/range", { key: "YQ==", range_end: "ZQ==" });
   const text = await response.text();
   expect(response.headers.get("content-length")).toBe(String(text.length));
   expect(JSON.parse(text)).toMatchObject({ kvs: keys.map((key) => ({ key, value })), count: "4" });
@@ -167,33 +168,33 @@ test("a long response is encoded and written one piece per turn, and has a Conte
 
 test("a lease is renewed although the leader was lost meanwhile", async () => {
   const lost = [failing({ code: "leader.lost" }), failing({ code: "commit.timeout", waitedMs: 9 })];
-  const ask = await startStore(
+  const post = await startStore(
     [...lost, failing({ code: "leader.unknown" }), renewed],
-    await withLease(),
+    await createStoreWithLease(),
   );
-  const response = await ask("lease/keepalive", { ID: "7" });
+  const response = await post("lease/keepalive", { ID: "7" });
   expect(response.status).toBe(200);
   expect(await response.json()).toMatchObject({ result: { ID: "7", TTL: "20" } });
 });
 
 test("an expired token may renew a lease, but may not write", async () => {
   const { read } = createReplicated({ ...storeOptions, rootPassword: "scrypt:00:00" });
-  const ask = await startStore([renewed], { read: async (_consistency, look) => read(look) });
+  const post = await startStore([renewed], { read: async (_consistency, reader) => read(reader) });
   const headers = { authorization: "ended" };
-  expect((await ask("kv/put", { key: "YQ==" }, headers)).status).toBe(401);
-  expect((await ask("lease/keepalive", { ID: "7" }, headers)).status).toBe(200);
+  expect((await post("kv/put", { key: "YQ==" }, headers)).status).toBe(401);
+  expect((await post("lease/keepalive", { ID: "7" }, headers)).status).toBe(200);
 });
 
 test("a write whose response was lost is not retried", async () => {
-  const ask = await startStore([failing({ code: "leader.lost" }), renewed]);
-  const response = await ask("kv/put", { key: "YQ==" });
+  const post = await startStore([failing({ code: "leader.lost" }), renewed]);
+  const response = await post("kv/put", { key: "YQ==" });
   expect(response.status).toBe(503);
   expect(await response.json()).toMatchObject({ error: "etcdserver: request timed out", code: 14 });
 });
 
 test("a stream that fails before its first response has an error status", async () => {
-  const ask = await startStore([], await withLease());
-  const response = await ask("lease/keepalive", { ID: "7" });
+  const post = await startStore([], await createStoreWithLease());
+  const response = await post("lease/keepalive", { ID: "7" });
   expect(response.status).toBe(429);
   expect(await response.json()).toEqual({
     error: {
@@ -208,17 +209,17 @@ test("a stream that fails before its first response has an error status", async 
 test("a stream that fails later ends with the error", async () => {
   const replicated = createReplicated(storeOptions);
   let reads = 0;
-  const ask = await startStore([], {
+  const post = await startStore([], {
     async read(_consistency, read) {
       reads += 1;
       // The first read creates the watch, and the second would get its history.
       return reads === 1 ? replicated.read(read) : failing({ code: "leader.unknown" })();
     },
   });
-  const response = await ask("watch", { create_request: { key: "YQ==", start_revision: 1 } });
+  const response = await post("watch", { create_request: { key: "YQ==", start_revision: 1 } });
   expect(response.status).toBe(200);
-  const answers = (await response.text()).trim().split("\n");
-  expect(answers.map((answer) => JSON.parse(answer))).toMatchObject([
+  const responses = (await response.text()).trim().split("\n");
+  expect(responses.map((response) => JSON.parse(response))).toMatchObject([
     { result: { created: true } },
     { error: { grpc_code: 14, http_code: 503, message: "etcdserver: no leader" } },
   ]);
@@ -227,16 +228,16 @@ test("a stream that fails later ends with the error", async () => {
 test.each(["kv/range", "watch", "cluster/member/list"])(
   "a node that cannot serve yet drops the connection: %s",
   async (path) => {
-    const away = failing({ code: "node.unavailable", reason: "the node is starting" });
-    const ask = await startStore([], { read: away });
-    const asked = ask(path, { key: "YQ==", create_request: { key: "YQ==" } });
-    await expect(asked).rejects.toThrow("fetch failed");
+    const unavailable = failing({ code: "node.unavailable", reason: "the node is starting" });
+    const post = await startStore([], { read: unavailable });
+    const pending = post(path, { key: "YQ==", create_request: { key: "YQ==" } });
+    await expect(pending).rejects.toThrow("fetch failed");
   },
 );
 
 test("transactions may be nested as deeply as in etcd, and deeper ones are refused", async () => {
   const { server } = await start({ store: loneStore() });
-  const ask = async (path: string, body: string) => {
+  const post = async (path: string, body: string) => {
     const url = `http://${host}:${server.port}/v3/${path}`;
     const response = await fetch(url, { method: "POST", body });
     return `${response.status} ${await response.text()}`;
@@ -245,14 +246,16 @@ test("transactions may be nested as deeply as in etcd, and deeper ones are refus
     const put = '{"success":[{"request_put":{"key":"YQ==","value":"MQ=="}}]}';
     return `${'{"success":[{"request_txn":'.repeat(depth)}${put}${"}]}".repeat(depth)}`;
   };
-  expect(await ask("kv/txn", nested(127))).toMatch(/^200 .*response_put/);
+  expect(await post("kv/txn", nested(127))).toMatch(/^200 .*response_put/);
   for (const depth of [128, 200]) {
-    expect(await ask("kv/txn", nested(depth))).toMatch(/^400 .*too many operations in txn request/);
+    expect(await post("kv/txn", nested(depth))).toMatch(
+      /^400 .*too many operations in txn request/,
+    );
   }
-  expect(await ask("kv/txn", nested(30_000))).toMatch(
+  expect(await post("kv/txn", nested(30_000))).toMatch(
     /^400 .*nested too deep, expected at most 1000 levels/,
   );
-  expect(await ask("kv/range", '{"key":')).toMatch(/^400 .*expected a JSON object: .*end of JSON/);
+  expect(await post("kv/range", '{"key":')).toMatch(/^400 .*expected a JSON object: .*end of JSON/);
 });
 
 test.each(["add", "remove", "update", "promote"])(

@@ -1,4 +1,4 @@
-/** etcd's API as a gRPC client and a load balancer meet it, over real sockets. */
+/** etcd's API over real sockets, as a gRPC client and a load balancer use it. */
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
@@ -9,7 +9,7 @@ import { create, type Message } from "../../../../node/src/stateMachine/etcd/mes
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
-import { converse } from "../../../fuzz/http/client.ts";
+import { sendRaw } from "../../../fuzz/http/client.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { host, start } from "../wire.ts";
 
@@ -21,17 +21,17 @@ async function open(overrides: Partial<NodeApi> = {}) {
   return { session, url, port: server.port };
 }
 
-function begin(session: ClientHttp2Session, path: string) {
+function openStream(session: ClientHttp2Session, path: string) {
   const headers = { ":method": "POST", ":path": `/${path}`, "content-type": "application/grpc" };
   return session.request(headers).on("error", () => undefined);
 }
 
-const messageOf = <Value>(of: Message<Value>, value: Partial<Value>) =>
+const encodeFramed = <Value>(of: Message<Value>, value: Partial<Value>) =>
   frameMessage(encode(of, create(of, value)));
 
-/** @returns the answer's message, and its status */
+/** @returns the response's message and status */
 async function call(session: ClientHttp2Session, path: string, message: Buffer) {
-  const stream = begin(session, path).end(message);
+  const stream = openStream(session, path).end(message);
   let status: unknown;
   for (const event of ["response", "trailers"]) {
     stream.on(event, (headers: Record<string, unknown>) => {
@@ -44,29 +44,29 @@ async function call(session: ClientHttp2Session, path: string, message: Buffer) 
 }
 
 const put = (key: string, value: string) =>
-  messageOf(schema.putRequest, { key: toBytes(key), value: toBytes(value) });
+  encodeFramed(schema.putRequest, { key: toBytes(key), value: toBytes(value) });
 
 test("a response of more than 20 MiB arrives whole, by gRPC and as JSON", async () => {
   const { session, url } = await open();
   const keys = Array.from({ length: 22 }, (_, at) => `k${String(at).padStart(2, "0")}`);
   const valueFor = (key: string) => key.padEnd(1_048_576, key);
   for (const key of keys) await call(session, "etcdserverpb.KV/Put", put(key, valueFor(key)));
-  const shown = keys.slice(0, -1);
+  const expectedKeys = keys.slice(0, -1);
 
-  const all = messageOf(schema.rangeRequest, {
+  const all = encodeFramed(schema.rangeRequest, {
     key: toBytes("k"),
     range_end: toBytes("l"),
     limit: 21,
   });
   const { status, message } = await call(session, "etcdserverpb.KV/Range", all);
-  const answer = decode(schema.rangeResponse, message);
-  expect({ ...answer, status }).toMatchObject({
+  const decoded = decode(schema.rangeResponse, message);
+  expect({ ...decoded, status }).toMatchObject({
     status: "0",
     more: true,
     count: 22,
     header: { revision: 23 },
   });
-  expect(answer.kvs.map(({ key, value }) => value === valueFor(key) && key)).toEqual(shown);
+  expect(decoded.kvs.map(({ key, value }) => value === valueFor(key) && key)).toEqual(expectedKeys);
 
   const body = JSON.stringify({ key: btoa("k"), range_end: btoa("l"), limit: 21 });
   const response = await fetch(`${url}/v3/kv/range`, { method: "POST", body });
@@ -76,7 +76,7 @@ test("a response of more than 20 MiB arrives whole, by gRPC and as JSON", async 
   };
   expect(count).toBe("22");
   expect(kvs.map(({ key, value }) => atob(value) === valueFor(atob(key)) && atob(key))).toEqual(
-    shown,
+    expectedKeys,
   );
 });
 
@@ -86,14 +86,18 @@ test("a large revision reaches a watch whole, before what follows it, by gRPC an
   const range = { key: toBytes("k"), range_end: toBytes("l") };
   for (const key of ["k1", "k2", "k3", "k4"])
     await call(session, "etcdserverpb.KV/Put", put(key, value));
-  await call(session, "etcdserverpb.KV/DeleteRange", messageOf(schema.deleteRangeRequest, range));
+  await call(
+    session,
+    "etcdserverpb.KV/DeleteRange",
+    encodeFramed(schema.deleteRangeRequest, range),
+  );
   await call(session, "etcdserverpb.KV/Put", put("k5", ""));
   const options = { start_revision: 6, prev_kv: true };
   const expected = [[], [true, true, true, true], [false]];
 
   const create_request = create(schema.watchCreateRequest, { ...range, ...options });
-  const stream = begin(session, "etcdserverpb.Watch/Watch");
-  stream.write(messageOf(schema.watchRequest, { create_request }));
+  const stream = openStream(session, "etcdserverpb.Watch/Watch");
+  stream.write(encodeFramed(schema.watchRequest, { create_request }));
   const received: boolean[][] = [];
   let bytes = Buffer.alloc(0);
   stream.on("data", (piece: Buffer) => {
@@ -129,21 +133,27 @@ test("a large revision reaches a watch whole, before what follows it, by gRPC an
 test("a client may send a long message at once, when its length is known", async () => {
   const { session } = await open();
   const message = put("large", "x".repeat(1_048_576));
-  const stream = begin(session, "etcdserverpb.KV/Put");
+  const stream = openStream(session, "etcdserverpb.KV/Put");
   stream.write(message.subarray(0, 100));
   await expect.poll(() => session.state.remoteWindowSize).toBeGreaterThan(message.length);
-  const answered = once(stream.resume().end(message.subarray(100)), "trailers");
-  expect(await answered).toMatchObject([{ "grpc-status": "0" }, 5, expect.anything()]);
+  const trailers = once(stream.resume().end(message.subarray(100)), "trailers");
+  expect(await trailers).toMatchObject([{ "grpc-status": "0" }, 5, expect.anything()]);
 });
 
 test("a connection with 1,100 watches serves a read, and lasts when they are cancelled", async () => {
   const { session } = await open();
   const create_request = create(schema.watchCreateRequest, { key: toBytes("k") });
-  const watches = Array.from({ length: 1_100 }, () => begin(session, "etcdserverpb.Watch/Watch"));
-  for (const watch of watches) watch.write(messageOf(schema.watchRequest, { create_request }));
+  const watches = Array.from({ length: 1_100 }, () =>
+    openStream(session, "etcdserverpb.Watch/Watch"),
+  );
+  for (const watch of watches) watch.write(encodeFramed(schema.watchRequest, { create_request }));
   await Promise.all(watches.map((watch) => once(watch, "data")));
   const read = () =>
-    call(session, "etcdserverpb.KV/Range", messageOf(schema.rangeRequest, { key: toBytes("k") }));
+    call(
+      session,
+      "etcdserverpb.KV/Range",
+      encodeFramed(schema.rangeRequest, { key: toBytes("k") }),
+    );
   expect((await read()).status).toBe("0");
   for (const watch of watches) watch.close(8);
   await Promise.all(watches.map((watch) => once(watch.resume(), "close")));
@@ -152,48 +162,48 @@ test("a connection with 1,100 watches serves a read, and lasts when they are can
 
 test("a lease's revocation does not overtake an earlier keep-alive", async () => {
   const { session } = await open();
-  const grant = messageOf(schema.leaseGrantRequest, { ID: 7n, TTL: 60 });
+  const grant = encodeFramed(schema.leaseGrantRequest, { ID: 7n, TTL: 60 });
   await call(session, "etcdserverpb.Lease/LeaseGrant", grant);
-  const keeping = begin(session, "etcdserverpb.Lease/LeaseKeepAlive");
-  const answers = keeping.end(messageOf(schema.leaseKeepAliveRequest, { ID: 7n })).toArray();
-  const revoke = messageOf(schema.leaseRevokeRequest, { ID: 7n });
+  const keepAlive = openStream(session, "etcdserverpb.Lease/LeaseKeepAlive");
+  const responses = keepAlive.end(encodeFramed(schema.leaseKeepAliveRequest, { ID: 7n })).toArray();
+  const revoke = encodeFramed(schema.leaseRevokeRequest, { ID: 7n });
   expect((await call(session, "etcdserverpb.Lease/LeaseRevoke", revoke)).status).toBe("0");
-  const renewed = Buffer.concat(await answers).subarray(5);
+  const renewed = Buffer.concat(await responses).subarray(5);
   expect(decode(schema.leaseKeepAliveResponse, renewed)).toMatchObject({ ID: 7n, TTL: 60 });
 });
 
 test("keep-alives that are sent together get their responses in order", async () => {
   const { session } = await open();
-  const grant = messageOf(schema.leaseGrantRequest, { ID: 7n, TTL: 60 });
+  const grant = encodeFramed(schema.leaseGrantRequest, { ID: 7n, TTL: 60 });
   await call(session, "etcdserverpb.Lease/LeaseGrant", grant);
   const ids = Array.from({ length: 300 }, (_, at) => (at % 3 === 0 ? 7n : BigInt(100 + at)));
-  const requests = ids.map((ID) => messageOf(schema.leaseKeepAliveRequest, { ID }));
-  const keeping = begin(session, "etcdserverpb.Lease/LeaseKeepAlive");
-  const bytes = Buffer.concat(await keeping.end(Buffer.concat(requests)).toArray());
-  const answers: unknown[] = [];
+  const requests = ids.map((ID) => encodeFramed(schema.leaseKeepAliveRequest, { ID }));
+  const keepAlive = openStream(session, "etcdserverpb.Lease/LeaseKeepAlive");
+  const bytes = Buffer.concat(await keepAlive.end(Buffer.concat(requests)).toArray());
+  const responses: unknown[] = [];
   for (let at = 0; at < bytes.length; ) {
     const end = at + 5 + bytes.readUInt32BE(at + 1);
-    answers.push(decode(schema.leaseKeepAliveResponse, bytes.subarray(at + 5, end)));
+    responses.push(decode(schema.leaseKeepAliveResponse, bytes.subarray(at + 5, end)));
     at = end;
   }
-  expect(answers).toMatchObject(ids.map((ID) => ({ ID, TTL: ID === 7n ? 60 : 0 })));
+  expect(responses).toMatchObject(ids.map((ID) => ({ ID, TTL: ID === 7n ? 60 : 0 })));
 });
 
 test("probes and gRPC health checks report whether the node is serving", async () => {
   const health = { ok: true, reason: "no leader" };
   const { session, url, port } = await open({ health: () => ({ ...health }) });
   const check = (service: string) =>
-    call(session, "grpc.health.v1.Health/Check", messageOf(healthRequest, { service }));
+    call(session, "grpc.health.v1.Health/Check", encodeFramed(healthRequest, { service }));
   const statusAt = async (path: string) => (await fetch(`${url}${path}`)).status;
   const watched: string[] = [];
-  begin(session, "grpc.health.v1.Health/Watch")
+  openStream(session, "grpc.health.v1.Health/Watch")
     .on("data", (bytes: Buffer) => watched.push(decode(healthResponse, bytes.subarray(5)).status))
-    .end(messageOf(healthRequest, {}));
+    .end(encodeFramed(healthRequest, {}));
   await expect.poll(() => watched).toEqual(["SERVING"]);
   expect(decode(healthResponse, (await check("")).message).status).toBe("SERVING");
   expect((await check("other")).status).toBe("5");
   expect([await statusAt("/livez"), await statusAt("/readyz?verbose")]).toEqual([200, 200]);
-  const withoutHost = await converse(port, [Buffer.from("GET /health HTTP/1.0\r\n\r\n")]);
+  const withoutHost = await sendRaw(port, [Buffer.from("GET /health HTTP/1.0\r\n\r\n")]);
   expect(String(withoutHost)).toMatch(/^HTTP\/1.1 200 /);
 
   health.ok = false;

@@ -18,20 +18,20 @@ test("the index finds exactly the items whose interval contains a key, as items 
   fc.assert(
     fc.property(intervals, toggles, (all, toggled) => {
       const index = emptyIndex<number>();
-      const filed = new Map<number, Interval>();
+      const added = new Map<number, Interval>();
       for (const item of toggled) {
         const own = all[item] ?? singleKey(toBytes(""));
-        if (filed.delete(item)) removeItem(index, own, item);
+        if (added.delete(item)) removeItem(index, own, item);
         else {
           addItem(index, own, item);
-          filed.set(item, own);
+          added.set(item, own);
         }
         const expected = keys.map((each) =>
-          [...filed].flatMap(([one, within]) => (isWithin(each, within) ? [one] : [])).sort(),
+          [...added].flatMap(([one, within]) => (isWithin(each, within) ? [one] : [])).sort(),
         );
         expect(keys.map((each) => itemsAt(index, each).sort())).toEqual(expected);
       }
-      for (const [item, own] of filed) removeItem(index, own, item);
+      for (const [item, own] of added) removeItem(index, own, item);
       expect(index).toEqual(emptyIndex());
     }),
     { seed: 1, numRuns: 30 },
@@ -43,7 +43,7 @@ test("intervals that are added in order keep the tree shallow", () => {
   for (let item = 10_000; item < 12_000; item += 1) {
     addItem(index, { from: toBytes(`${item}/`), to: toBytes(`${item}0`) }, item);
   }
-  const depthOf = (node: typeof index.root): number =>
-    node === null ? 0 : 1 + Math.max(depthOf(node.left), depthOf(node.right));
-  expect(depthOf(index.root)).toBeLessThan(100);
+  const treeDepth = (node: typeof index.root): number =>
+    node === null ? 0 : 1 + Math.max(treeDepth(node.left), treeDepth(node.right));
+  expect(treeDepth(index.root)).toBeLessThan(100);
 });

@@ -3,7 +3,7 @@ import { decodeLeaseId } from "../../../../node/src/stateMachine/etcd/keyValues.
 import { loneStore } from "../../../support/loneStore.ts";
 import { base64, client } from "./client.ts";
 
-async function listed(store: ReturnType<typeof loneStore>): Promise<unknown> {
+async function grantAndList(store: ReturnType<typeof loneStore>): Promise<unknown> {
   const { ask } = client({ store });
   for (const [ID, TTL] of [
     [3, 100],
@@ -22,12 +22,12 @@ test("the leader lists leases by expiry, and other members by TTL and then by ag
     [2n, 10],
     [3n, 20],
   ]);
-  const leading = await listed({
+  const leading = await grantAndList({
     ...loneStore(),
     leaseEndMs: (lease) => ends.get(decodeLeaseId(lease)) ?? null,
   });
   expect(leading).toEqual([{ ID: "2" }, { ID: "3" }, { ID: "1" }]);
-  expect(await listed(loneStore())).toEqual([{ ID: "1" }, { ID: "3" }, { ID: "2" }]);
+  expect(await grantAndList(loneStore())).toEqual([{ ID: "1" }, { ID: "3" }, { ID: "2" }]);
 });
 
 test("an anonymous client sees a lease's TTL but not its keys, and a missing lease makes no log entry", async () => {
@@ -42,11 +42,11 @@ test("an anonymous client sees a lease's TTL but not its keys, and a missing lea
       },
     },
   });
-  const timeOf = (request: object) => ask("etcdserverpb.Lease/LeaseTimeToLive", request);
-  expect(await timeOf({ ID: 7, keys: true })).toMatchObject({ ID: "7", TTL: "-1" });
+  const fetchTimeToLive = (request: object) => ask("etcdserverpb.Lease/LeaseTimeToLive", request);
+  expect(await fetchTimeToLive({ ID: 7, keys: true })).toMatchObject({ ID: "7", TTL: "-1" });
   expect(commands).toEqual([]);
   await ask("etcdserverpb.Lease/LeaseGrant", { ID: 7, TTL: 60 }, { caller: "root" });
   await ask("etcdserverpb.KV/Put", { key: base64("k"), lease: 7 }, { caller: "root" });
-  expect(await timeOf({ ID: 7 })).toMatchObject({ grantedTTL: "60" });
-  await expect(timeOf({ ID: 7, keys: true })).rejects.toThrow("user name is empty");
+  expect(await fetchTimeToLive({ ID: 7 })).toMatchObject({ grantedTTL: "60" });
+  await expect(fetchTimeToLive({ ID: 7, keys: true })).rejects.toThrow("user name is empty");
 });

@@ -12,7 +12,7 @@ import { base64, client } from "./client.ts";
 type Client = ReturnType<typeof client>;
 const put = ({ ask }: Client, key: string, value: string) =>
   ask("etcdserverpb.KV/Put", { key: base64(key), value: base64(value) });
-const hashOf = async ({ ask }: Client, revision = 0) => {
+const fetchHash = async ({ ask }: Client, revision = 0) => {
   const { hash } = await ask("etcdserverpb.Maintenance/HashKV", { revision });
   return hash;
 };
@@ -24,54 +24,54 @@ test("equal keys have equal hashes at every member, at old revisions as well", a
   for (const each of [one, other]) {
     for (let at = 0; at < count; at += 1) await put(each, `k${at}`, "1");
   }
-  const hash = await hashOf(one);
+  const hash = await fetchHash(one);
   expect(hash).toBeGreaterThan(0);
-  expect(await hashOf(other)).toBe(hash);
+  expect(await fetchHash(other)).toBe(hash);
   await put(other, "k7", "2");
-  expect(await hashOf(other)).not.toBe(hash);
-  expect(await hashOf(other, count + 1)).toBe(hash);
-  await expect(hashOf(one, count + 2)).rejects.toThrow("future revision");
+  expect(await fetchHash(other)).not.toBe(hash);
+  expect(await fetchHash(other, count + 1)).toBe(hash);
+  await expect(fetchHash(one, count + 2)).rejects.toThrow("future revision");
 });
 
 test("the hash of a revision is the same before and after compacting to it", async () => {
-  const own = client();
-  for (let at = 0; at < 6; at += 1) await put(own, `k${at % 2}`, String(at));
+  const etcd = client();
+  for (let at = 0; at < 6; at += 1) await put(etcd, `k${at % 2}`, String(at));
   for (const revision of [3, 5]) {
-    const before = await own.ask("etcdserverpb.Maintenance/HashKV", { revision });
-    await own.ask("etcdserverpb.KV/Compact", { revision });
-    expect(await own.ask("etcdserverpb.Maintenance/HashKV", { revision })).toEqual(before);
+    const before = await etcd.ask("etcdserverpb.Maintenance/HashKV", { revision });
+    await etcd.ask("etcdserverpb.KV/Compact", { revision });
+    expect(await etcd.ask("etcdserverpb.Maintenance/HashKV", { revision })).toEqual(before);
   }
-  expect(await own.ask("etcdserverpb.Maintenance/HashKV", {})).toMatchObject({
+  expect(await etcd.ask("etcdserverpb.Maintenance/HashKV", {})).toMatchObject({
     compact_revision: "5",
   });
 });
 
 test("an alarm that was raised by hand stops puts and new leases until all are disarmed", async () => {
-  const own = client();
+  const etcd = client();
   const alarm = (action: string, memberID = "0", alarm = "NOSPACE") =>
-    own.ask("etcdserverpb.Maintenance/Alarm", { action, memberID, alarm });
+    etcd.ask("etcdserverpb.Maintenance/Alarm", { action, memberID, alarm });
   const raised = (...ids: readonly string[]) => ({
     alarms: ids.map((memberID) => ({ memberID, alarm: "NOSPACE" })),
   });
-  await put(own, "k", "1");
+  await put(etcd, "k", "1");
   expect(await alarm("ACTIVATE", "7")).toMatchObject(raised("7"));
   for (const member of ["8", "8"]) await alarm("ACTIVATE", member);
   expect(await alarm("GET", "0", "NONE")).toMatchObject(raised("7", "8"));
-  expect(await own.ask("etcdserverpb.Maintenance/Status", {})).toMatchObject({
+  expect(await etcd.ask("etcdserverpb.Maintenance/Status", {})).toMatchObject({
     errors: ["NOSPACE"],
   });
   const success = [{ request_put: { key: base64("a") } }, { request_put: { key: base64("b") } }];
   const full = "database space exceeded";
-  await expect(own.ask("etcdserverpb.KV/Txn", { success })).rejects.toThrow(full);
-  await expect(own.ask("etcdserverpb.Lease/LeaseGrant", { TTL: 9 })).rejects.toThrow(full);
-  expect(await own.ask("etcdserverpb.KV/DeleteRange", { key: base64("k") })).toMatchObject({
+  await expect(etcd.ask("etcdserverpb.KV/Txn", { success })).rejects.toThrow(full);
+  await expect(etcd.ask("etcdserverpb.Lease/LeaseGrant", { TTL: 9 })).rejects.toThrow(full);
+  expect(await etcd.ask("etcdserverpb.KV/DeleteRange", { key: base64("k") })).toMatchObject({
     deleted: "1",
   });
   expect(await alarm("DEACTIVATE", "9")).not.toHaveProperty("alarms");
   expect(await alarm("DEACTIVATE", "7")).toMatchObject(raised("7"));
-  await expect(put(own, "k", "2")).rejects.toThrow(full);
+  await expect(put(etcd, "k", "2")).rejects.toThrow(full);
   await alarm("DEACTIVATE", "8");
-  await put(own, "k", "2");
+  await put(etcd, "k", "2");
   expect(await alarm("GET")).not.toHaveProperty("alarms");
   await expect(alarm("ACTIVATE", "7", "CORRUPT")).rejects.toThrow("expected NOSPACE");
 });
@@ -90,21 +90,21 @@ test("a downgrade is validated as in etcd, and never starts", async () => {
 });
 
 test("a snapshot holds the store, and ends with its hash as etcdctl expects it", async () => {
-  const own = client();
-  for (let at = 0; at < 200; at += 1) await put(own, `k${at}`, "x".repeat(1_000));
+  const etcd = client();
+  for (let at = 0; at < 200; at += 1) await put(etcd, `k${at}`, "x".repeat(1_000));
   const blobs: Buffer[] = [];
-  const left: number[] = [];
+  const remainingBytes: number[] = [];
   const { signal } = new AbortController();
-  await own.listen("etcdserverpb.Maintenance/Snapshot", {}, signal, (answer) => {
-    const { blob, remaining_bytes = "0" } = answer as { blob: string; remaining_bytes?: string };
+  await etcd.listen("etcdserverpb.Maintenance/Snapshot", {}, signal, (response) => {
+    const { blob, remaining_bytes = "0" } = response as { blob: string; remaining_bytes?: string };
     blobs.push(Buffer.from(blob, "base64"));
-    return left.push(Number(remaining_bytes)) > 0;
+    return remainingBytes.push(Number(remaining_bytes)) > 0;
   });
   const file = Buffer.concat(blobs);
   expect(file.length % 512).toBe(32);
   const state = file.subarray(0, -32);
   expect(createHash("sha256").update(state).digest()).toEqual(file.subarray(-32));
-  expect(left[0]).toBe(state.length - (blobs[0]?.length ?? 0));
+  expect(remainingBytes[0]).toBe(state.length - (blobs[0]?.length ?? 0));
   const end = state.length - [...state].reverse().findIndex((byte) => byte !== 0);
   const stores = Array.from({ length: 4 }, (_, zeros) =>
     finish(decodeStore(state.subarray(0, end + zeros))),
@@ -113,9 +113,9 @@ test("a snapshot holds the store, and ends with its hash as etcdctl expects it",
 });
 
 test("Status reports the store's size", async () => {
-  const own = client();
-  await put(own, "k", "x".repeat(5_000));
-  const { dbSize, dbSizeInUse } = await own.ask("etcdserverpb.Maintenance/Status", {});
+  const etcd = client();
+  await put(etcd, "k", "x".repeat(5_000));
+  const { dbSize, dbSizeInUse } = await etcd.ask("etcdserverpb.Maintenance/Status", {});
   expect(Number(dbSize)).toBeGreaterThan(5_000);
   expect(Number(dbSize)).toBeLessThan(7_000);
   expect(dbSizeInUse).toBe(dbSize);
@@ -152,22 +152,25 @@ test("MoveLeader at the leader transfers leadership to an eligible member", asyn
 });
 
 test("with auth enabled, an anonymous client may not take a snapshot, hash, lock or move the leader", async () => {
-  const own = client();
-  await own.ask("etcdserverpb.Auth/UserAdd", { name: "root", password: "secret" });
-  await own.ask("etcdserverpb.Auth/RoleAdd", { name: "root" });
-  await own.ask("etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
-  await own.ask("etcdserverpb.Auth/AuthEnable", {});
+  const etcd = client();
+  await etcd.ask("etcdserverpb.Auth/UserAdd", { name: "root", password: "secret" });
+  await etcd.ask("etcdserverpb.Auth/RoleAdd", { name: "root" });
+  await etcd.ask("etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
+  await etcd.ask("etcdserverpb.Auth/AuthEnable", {});
   const { signal } = new AbortController();
-  const told: object[] = [];
-  const take = (answer: object) => told.push(answer) > 0;
+  const responses: object[] = [];
+  const onResponse = (response: object) => responses.push(response) > 0;
   const streamed = ["etcdserverpb.Maintenance/Snapshot", "v3electionpb.Election/Observe"];
   for (const path of streamed) {
-    await expect(own.listen(path, {}, signal, take)).rejects.toThrow("user name is empty");
+    await expect(etcd.listen(path, {}, signal, onResponse)).rejects.toThrow("user name is empty");
   }
-  const asked = ["Alarm", "Downgrade", "Hash", "HashKV", "MoveLeader"];
-  const paths = [...asked.map((name) => `etcdserverpb.Maintenance/${name}`), "v3lockpb.Lock/Lock"];
+  const methodNames = ["Alarm", "Downgrade", "Hash", "HashKV", "MoveLeader"];
+  const paths = [
+    ...methodNames.map((name) => `etcdserverpb.Maintenance/${name}`),
+    "v3lockpb.Lock/Lock",
+  ];
   for (const path of [...paths, "v3electionpb.Election/Leader"]) {
-    await expect(own.ask(path, {})).rejects.toThrow("user name is empty");
+    await expect(etcd.ask(path, {})).rejects.toThrow("user name is empty");
   }
-  expect(told).toEqual([]);
+  expect(responses).toEqual([]);
 });

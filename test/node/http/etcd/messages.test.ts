@@ -1,4 +1,4 @@
-/** Messages in pieces, from clients that complete them and from others. */
+/** Messages that arrive in pieces, from clients that complete them and from clients that do not. */
 import { expect, test } from "vitest";
 import { toFailure } from "../../../../node/src/http/etcd/context.ts";
 import { createMessageReader, frameMessage } from "../../../../node/src/http/etcd/messages.ts";
@@ -16,9 +16,9 @@ const message = frameMessage(
 );
 const [half, rest] = [message.subarray(0, 8 * kibibyte), message.subarray(8 * kibibyte)];
 
-/** Clients of one server that keeps no more than `bytesMax`. */
-function door(bytesMax: number) {
-  const untaken = createSendBacklog(bytesMax);
+/** Returns a function that connects a client to one server, which buffers at most `bytesMax`. */
+function createMessageServer(bytesMax: number) {
+  const backlog = createSendBacklog(bytesMax);
   return (address: string) => {
     const heard: string[] = [];
     const stream = newStream(1, wireFrom(address));
@@ -26,22 +26,22 @@ function door(bytesMax: number) {
       message: () => void heard.push("whole"),
       fail: (error: unknown) => void heard.push(toFailure(error).message),
     };
-    const say = createMessageReader(stream, reader, untaken);
+    const say = createMessageReader(stream, reader, backlog);
     return { heard, say, leave: () => close(stream) };
   };
 }
 
 test("a message is read however it is split", () => {
-  const { say, heard } = door(64 * kibibyte)("a");
+  const { say, heard } = createMessageServer(64 * kibibyte)("a");
   const twice = Buffer.concat([message, message]);
   for (let at = 0; at < twice.length; at += 997) say(twice.subarray(at, at + 997));
   expect(heard).toEqual(["whole", "whole"]);
 });
 
 test("clients that never complete their messages do not block other writers", () => {
-  const come = door(64 * kibibyte);
-  const greedy = Array.from({ length: 1_000 }, () => come("greedy"));
-  const modest = come("modest");
+  const connectClient = createMessageServer(64 * kibibyte);
+  const greedy = Array.from({ length: 1_000 }, () => connectClient("greedy"));
+  const modest = connectClient("modest");
   modest.say(half);
   for (const { say } of greedy) say(half);
   modest.say(rest);
@@ -52,7 +52,7 @@ test("clients that never complete their messages do not block other writers", ()
     new Set(["etcdserver: too many requests"]),
   );
   for (const { leave } of greedy) leave();
-  const later = Array.from({ length: 7 }, () => come("greedy"));
+  const later = Array.from({ length: 7 }, () => connectClient("greedy"));
   for (const { say } of later) say(half);
   for (const { say } of later) say(rest);
   expect(later.map(({ heard }) => heard)).toEqual(later.map(() => ["whole"]));

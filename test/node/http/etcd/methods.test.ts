@@ -3,22 +3,22 @@ import { expect, test } from "vitest";
 import { base64, client } from "./client.ts";
 
 const all = { key: base64("k"), range_end: base64("l") };
-const countOf = { request_range: { ...all, count_only: true } };
+const countRequest = { request_range: { ...all, count_only: true } };
 
-async function withKeys(count: number) {
-  const own = client();
+async function createClientWithKeys(count: number) {
+  const etcd = client();
   for (let at = 0; at < count; at += 128) {
     const success = Array.from({ length: Math.min(128, count - at) }, (_, nth) => ({
       request_put: { key: base64(`k${at + nth}`), value: base64("v") },
     }));
-    await own.ask("etcdserverpb.KV/Txn", { success });
+    await etcd.ask("etcdserverpb.KV/Txn", { success });
   }
-  return own;
+  return etcd;
 }
 
 test("a writing transaction scans at most a million keys, and its error says what to do", async () => {
-  const { ask } = await withKeys(10_000);
-  const ranges = Array.from({ length: 127 }, () => countOf);
+  const { ask } = await createClientWithKeys(10_000);
+  const ranges = Array.from({ length: 127 }, () => countRequest);
   const put = { request_put: { key: base64("other"), value: base64("1") } };
   await expect(ask("etcdserverpb.KV/Txn", { success: [...ranges, put] })).rejects.toThrow(
     /may look at 1000000 keys.*; read them in one that does not write/,
@@ -33,7 +33,7 @@ test("a writing transaction scans at most a million keys, and its error says wha
 });
 
 test("a writing transaction sorts at most fifty thousand keys, unless its limit is small", async () => {
-  const { ask } = await withKeys(10_000);
+  const { ask } = await createClientWithKeys(10_000);
   const put = { request_put: { key: base64("other"), value: base64("1") } };
   const sorted = (limit: number) => {
     const by = { sort_target: "VALUE", sort_order: "DESCEND", keys_only: true };
@@ -46,9 +46,9 @@ test("a writing transaction sorts at most fifty thousand keys, unless its limit 
 });
 
 test("a read-only transaction sees one revision despite concurrent writes", async () => {
-  const { ask } = await withKeys(10_000);
+  const { ask } = await createClientWithKeys(10_000);
   const reading = ask("etcdserverpb.KV/Txn", {
-    success: Array.from({ length: 100 }, () => countOf),
+    success: Array.from({ length: 100 }, () => countRequest),
   });
   const writes = Array.from({ length: 20 }, (_, at) =>
     ask("etcdserverpb.KV/Put", { key: base64(`kk${at}`), value: base64("v") }),
@@ -61,9 +61,9 @@ test("a read-only transaction sees one revision despite concurrent writes", asyn
 });
 
 test("a read-only transaction sees one revision despite a concurrent compaction", async () => {
-  const { ask } = await withKeys(10_000);
+  const { ask } = await createClientWithKeys(10_000);
   const reading = ask("etcdserverpb.KV/Txn", {
-    success: Array.from({ length: 128 }, () => countOf),
+    success: Array.from({ length: 128 }, () => countRequest),
   });
   const { header } = (await ask("etcdserverpb.KV/DeleteRange", { key: base64("k1") })) as {
     header: { revision: string };

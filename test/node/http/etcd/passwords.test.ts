@@ -2,9 +2,9 @@
 import { expect, test } from "vitest";
 import { client } from "./client.ts";
 
-async function withUsers() {
-  const own = client();
-  const { ask } = own;
+async function createClientWithUsers() {
+  const etcd = client();
+  const { ask } = etcd;
   for (const name of ["root", "anna"]) {
     await ask("etcdserverpb.Auth/UserAdd", { name, password: `of ${name}` });
   }
@@ -13,12 +13,12 @@ async function withUsers() {
   await ask("etcdserverpb.Auth/AuthEnable", {});
   const signIn = (name: string, password = `of ${name}`) =>
     ask("etcdserverpb.Auth/Authenticate", { name, password });
-  return { ...own, signIn };
+  return { ...etcd, signIn };
 }
 
 test("two hundred guesses at root's password lock out neither root nor other users", async () => {
   // Nobody has signed in here before, so each check takes long.
-  const { signIn } = await withUsers();
+  const { signIn } = await createClientWithUsers();
   const guesses = Array.from({ length: 200 }, (_, at) =>
     signIn("root", `guess ${at}`).catch(({ message }: Error) => message),
   );
@@ -28,7 +28,7 @@ test("two hundred guesses at root's password lock out neither root nor other use
 });
 
 test("an old password is refused once it has been changed", async () => {
-  const { ask, signIn } = await withUsers();
+  const { ask, signIn } = await createClientWithUsers();
   await signIn("anna");
   await signIn("anna");
   await expect(signIn("anna", "another")).rejects.toThrow("authentication failed");
@@ -40,7 +40,7 @@ test("an old password is refused once it has been changed", async () => {
 });
 
 test("anonymous clients cannot have passwords hashed, and very long passwords are refused", async () => {
-  const { ask, signIn } = await withUsers();
+  const { ask, signIn } = await createClientWithUsers();
   const added = ask("etcdserverpb.Auth/UserAdd", { name: "eve", password: "x".repeat(2_000) });
   await expect(added).rejects.toThrow("user name is empty");
   await expect(signIn("root", "x".repeat(2_000))).rejects.toThrow("request is too large");

@@ -16,7 +16,7 @@ import { fixture } from "../fixture.ts";
 
 const key = toBytes("key");
 
-function relaying() {
+function createRelay() {
   const { service } = fixture({ store: loneStore() });
   const { signal } = new AbortController();
   const call: Call = { service, signal, caller: null, address: "" };
@@ -24,16 +24,19 @@ function relaying() {
 }
 
 test("a put's response has the leader's revision, and the rest of the header from this member", async () => {
-  const { call, relay } = relaying();
+  const { call, relay } = createRelay();
   await relay(encode(putRequest, create(putRequest, { key, value: toBytes("first") })));
   const again = create(putRequest, { key, value: toBytes("second"), prev_kv: true });
-  const answer = decode(putResponse, (await relay(encode(putRequest, again))) ?? new Uint8Array());
-  expect(answer.header).toEqual(createResponseHeader(call, 3));
-  expect(answer.prev_kv).toMatchObject({ key, value: "first", mod_revision: 2 });
+  const response = decode(
+    putResponse,
+    (await relay(encode(putRequest, again))) ?? new Uint8Array(),
+  );
+  expect(response.header).toEqual(createResponseHeader(call, 3));
+  expect(response.prev_kv).toMatchObject({ key, value: "first", mod_revision: 2 });
 });
 
 test("a put that the leader refuses or cannot decode fails with etcd's code", async () => {
-  const { relay } = relaying();
+  const { relay } = createRelay();
   const refused = (request: Uint8Array) => relay(request).catch(toFailure);
   const unreadable = Uint8Array.of(10, 100, 1);
   expect(await refused(unreadable)).toMatchObject({ code: codes.invalidArgument });

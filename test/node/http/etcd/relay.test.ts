@@ -1,4 +1,4 @@
-/** Transactions that go to the leader, and whose answers come back, without being encoded again. */
+/** Transactions that are relayed to the leader, and their responses back, without being encoded again. */
 import { expect, test } from "vitest";
 import type { Call } from "../../../../node/src/http/etcd/context.ts";
 import { methods } from "../../../../node/src/http/etcd/methods.ts";

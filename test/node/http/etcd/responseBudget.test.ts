@@ -11,73 +11,80 @@ const limits = { bytesMax: 10, waitingMax: 2, stallTimeoutMs: 60_000 };
 const { signal: never } = new AbortController();
 
 /** @param progress returns the client's progress each time that it is checked */
-function client(progress: () => number | null = () => null) {
-  let over = (): void => undefined;
+function stubConsumer(progress: () => number | null = () => null) {
+  let onDone = (): void => undefined;
   const taker: ResponseConsumer & { isCut: boolean } = {
     isCut: false,
     progress,
     cut() {
       taker.isCut = true;
-      over();
+      onDone();
     },
     onOver(leave) {
-      over = leave;
+      onDone = leave;
     },
   };
-  return { taker, leave: () => over() };
+  return { taker, leave: () => onDone() };
 }
 
 test("a response waits until earlier ones have freed enough of the budget", async () => {
-  const room = createResponseBudget(limits);
-  const [first, second, large, small] = [client(), client(), client(), client()];
-  expect(room.enter(first.taker, 5, never)).toBeNull();
-  expect(room.enter(second.taker, 5, never)).toBeNull();
-  const begun: string[] = [];
+  const budget = createResponseBudget(limits);
+  const [first, second, large, small] = [
+    stubConsumer(),
+    stubConsumer(),
+    stubConsumer(),
+    stubConsumer(),
+  ];
+  expect(budget.enter(first.taker, 5, never)).toBeNull();
+  expect(budget.enter(second.taker, 5, never)).toBeNull();
+  const started: string[] = [];
   const begins = [
-    room.enter(large.taker, 6, never)?.then(() => begun.push("large")),
-    room.enter(small.taker, 1, never)?.then(() => begun.push("small")),
+    budget.enter(large.taker, 6, never)?.then(() => started.push("large")),
+    budget.enter(small.taker, 1, never)?.then(() => started.push("small")),
   ];
   first.leave();
   await new Promise(setImmediate);
-  expect(begun).toEqual([]);
+  expect(started).toEqual([]);
   second.leave();
   await Promise.all(begins);
-  expect(begun).toEqual(["large", "small"]);
+  expect(started).toEqual(["large", "small"]);
 });
 
 test("a single response may be larger than the whole budget", () => {
-  expect(createResponseBudget(limits).enter(client().taker, 100, never)).toBeNull();
+  expect(createResponseBudget(limits).enter(stubConsumer().taker, 100, never)).toBeNull();
 });
 
 test("a response whose wait is aborted, or that has too many ahead of it, is refused with the reason", async () => {
-  const room = createResponseBudget(limits);
-  const first = client();
-  void room.enter(first.taker, 10, never);
-  const [gone, staying] = [new AbortController(), client()];
-  const given = room.enter(client().taker, 1, gone.signal);
-  const waits = room.enter(staying.taker, 10, never);
-  await expect(room.enter(client().taker, 1, never)).rejects.toThrow("large answers to others");
+  const budget = createResponseBudget(limits);
+  const first = stubConsumer();
+  void budget.enter(first.taker, 10, never);
+  const [gone, staying] = [new AbortController(), stubConsumer()];
+  const aborted = budget.enter(stubConsumer().taker, 1, gone.signal);
+  const waits = budget.enter(staying.taker, 10, never);
+  await expect(budget.enter(stubConsumer().taker, 1, never)).rejects.toThrow(
+    "large answers to others",
+  );
   gone.abort();
-  await expect(given).rejects.toThrow("large answers to others");
+  await expect(aborted).rejects.toThrow("large answers to others");
   first.leave();
   await waits;
 });
 
 test("an idle reader is disconnected while others wait, and one that makes progress is not", async () => {
-  const room = createResponseBudget({ ...limits, stallTimeoutMs: 20 });
+  const budget = createResponseBudget({ ...limits, stallTimeoutMs: 20 });
   let taken = 0;
-  const reading = client(() => {
+  const reading = stubConsumer(() => {
     taken += 1;
     return taken;
   });
-  const [unanswered, idle] = [client(), client(() => 7)];
-  for (const { taker } of [reading, unanswered, idle]) void room.enter(taker, 3, never);
-  await room.enter(client().taker, 4, never);
+  const [unanswered, idle] = [stubConsumer(), stubConsumer(() => 7)];
+  for (const { taker } of [reading, unanswered, idle]) void budget.enter(taker, 3, never);
+  await budget.enter(stubConsumer().taker, 4, never);
   expect([reading, unanswered, idle].map(({ taker }) => taker.isCut)).toEqual([false, false, true]);
 });
 
 /** A server with 12 keys of 1 MiB each, from "a" on. */
-async function startFull() {
+async function startFilledServer() {
   const options = { limits: { ...httpLimits, checkMs: 5 } };
   const { server, counted } = await start({ store: loneStore() }, options);
   const url = `http://${host}:${server.port}`;
@@ -95,11 +102,11 @@ async function startFull() {
   return { url, ask, counted };
 }
 
-/** Together these clients request more than there is room for. */
+/** Together these clients request more than the budget allows. */
 const four = Array.from({ length: 4 }, (_, at) => at);
 
 test("many clients that read large ranges as JSON all get their responses", async () => {
-  const { ask, counted } = await startFull();
+  const { ask, counted } = await startFilledServer();
   const lengths = await Promise.all(
     four.map(() => ask("range", { key: "YQ==", range_end: "eg==" })),
   );
@@ -108,7 +115,7 @@ test("many clients that read large ranges as JSON all get their responses", asyn
 });
 
 test("many clients that read large ranges over gRPC all get their responses", async () => {
-  const { url } = await startFull();
+  const { url } = await startFilledServer();
   const read = async () => {
     const session = connect(url);
     onTestFinished(() => session.destroy());
@@ -123,6 +130,6 @@ test("many clients that read large ranges over gRPC all get their responses", as
     const [{ "grpc-status": status }] = await trailers;
     return { status, isWhole: length > 12 * 1_048_576 };
   };
-  const answers = await Promise.all(four.map(read));
-  expect(answers).toEqual(four.map(() => ({ status: "0", isWhole: true })));
+  const responses = await Promise.all(four.map(read));
+  expect(responses).toEqual(four.map(() => ({ status: "0", isWhole: true })));
 });

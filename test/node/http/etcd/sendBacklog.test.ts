@@ -23,16 +23,16 @@ async function startServer() {
 
 test("the client that has lagged longest is disconnected, and one that caught up is not", async () => {
   const open = await startServer();
-  const untaken = createSendBacklog(25 * mebibyte);
+  const backlog = createSendBacklog(25 * mebibyte);
   const piece = Buffer.alloc(10 * mebibyte);
   const [quick, slow, later, last] = [await open(), await open(), await open(), await open()];
-  expect(send(quick.response, piece, untaken)).toBe(false);
+  expect(send(quick.response, piece, backlog)).toBe(false);
   const drained = once(quick.response, "drain");
   quick.socket.resume();
   await drained;
-  for (const { response } of [slow, later]) expect(send(response, piece, untaken)).toBe(false);
+  for (const { response } of [slow, later]) expect(send(response, piece, backlog)).toBe(false);
   expect(slow.response.destroyed).toBe(false);
-  expect(send(last.response, piece, untaken)).toBe(false);
+  expect(send(last.response, piece, backlog)).toBe(false);
   const ended = [quick, slow, later, last].map(({ response }) => response.destroyed);
   expect(ended).toEqual([false, true, false, false]);
 });
@@ -48,21 +48,21 @@ test("a change of a large key is sent to many watchers over many turns of the ev
   const { ask, listen } = client();
   const { signal } = new AbortController();
   const key = base64("k");
-  const told: number[] = [];
+  const deliveryTurns: number[] = [];
   let turn = 0;
   const count = 40;
   for (let at = 0; at < count; at += 1) {
-    void listen("etcdserverpb.Watch/Watch", { create_request: { key } }, signal, (answer) => {
-      if ("events" in answer) told.push(turn);
+    void listen("etcdserverpb.Watch/Watch", { create_request: { key } }, signal, (response) => {
+      if ("events" in response) deliveryTurns.push(turn);
       return true;
     });
   }
   await ask("etcdserverpb.KV/Put", { key, value: base64("x".repeat(mebibyte)) });
   const next = (): void => {
     turn += 1;
-    if (told.length < count) setImmediate(next);
+    if (deliveryTurns.length < count) setImmediate(next);
   };
   next();
-  await expect.poll(() => told.length, { interval: 5 }).toBe(count);
-  expect(new Set(told).size).toBeGreaterThan(count / 10);
+  await expect.poll(() => deliveryTurns.length, { interval: 5 }).toBe(count);
+  expect(new Set(deliveryTurns).size).toBeGreaterThan(count / 10);
 });

@@ -1,4 +1,4 @@
-/** Tokens become invalid together with what they are based on. */
+/** A token becomes invalid when the password or user that it was issued for changes. */
 import { expect, test } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { identify, issuePasswordlessToken } from "../../../../node/src/http/etcd/tokens.ts";
@@ -11,11 +11,11 @@ import { base64, client, patience } from "./client.ts";
 const { signal } = new AbortController();
 
 /** Root, and anna, who may read and write all keys that begin with "a". */
-async function withAnna() {
+async function setUpUsers() {
   const store = loneStore({ rootPassword: "" });
   const { service } = fixture({ store });
-  const own = client({ store }, "root");
-  const manage = (name: string, body: object) => own.ask(`etcdserverpb.Auth/${name}`, body);
+  const rootClient = client({ store }, "root");
+  const manage = (name: string, body: object) => rootClient.ask(`etcdserverpb.Auth/${name}`, body);
   const addAnna = async () => {
     await manage("UserAdd", { name: "anna", password: "of anna" });
     await manage("UserGrantRole", { user: "anna", role: "a" });
@@ -26,13 +26,13 @@ async function withAnna() {
   await addAnna();
   const call = { service, caller: null, address: "", signal };
   return {
-    ...own,
+    ...rootClient,
     store,
     manage,
     addAnna,
     proven: (name: string) => issuePasswordlessToken(call, name),
     async signIn(name: string, password: string) {
-      const { token } = await own.ask("etcdserverpb.Auth/Authenticate", { name, password });
+      const { token } = await rootClient.ask("etcdserverpb.Auth/Authenticate", { name, password });
       return token as string;
     },
     whoIs: (token: string) => identify(service, { token, socket: null }),
@@ -41,19 +41,19 @@ async function withAnna() {
 }
 
 test("a token expires by the cluster time, and one from a clock that was ahead is refused", async () => {
-  const { service, proven } = await withAnna();
+  const { service, proven } = await setUpUsers();
   const token = await proven("anna");
-  const whoIsAfter = (minutes: number) => {
+  const identifyAfter = (minutes: number) => {
     const timeMs = () => Date.now() + minutes * 60_000;
     return identify({ ...service, timeMs }, { token, socket: null });
   };
-  for (const minutes of [-2, 30]) expect(await whoIsAfter(minutes)).toBe("anna");
+  for (const minutes of [-2, 30]) expect(await identifyAfter(minutes)).toBe("anna");
   for (const minutes of [-2_880, 61])
-    await expect(whoIsAfter(minutes)).rejects.toThrow("invalid auth token");
+    await expect(identifyAfter(minutes)).rejects.toThrow("invalid auth token");
 });
 
 test("changing root's password replaces the token secret and invalidates all tokens", async () => {
-  const { manage, store, proven, signIn, whoIs } = await withAnna();
+  const { manage, store, proven, signIn, whoIs } = await setUpUsers();
   const secret = () => store.read("local", (_store, _at, lookup) => lookup(secretKey));
   const tokens = [await proven("root"), await signIn("anna", "of anna")];
   expect(await Promise.all(tokens.map(whoIs))).toEqual(["root", "anna"]);
@@ -65,7 +65,7 @@ test("changing root's password replaces the token secret and invalidates all tok
 });
 
 test("changing a non-root user's password invalidates only that user's tokens", async () => {
-  const { manage, proven, signIn, whoIs } = await withAnna();
+  const { manage, proven, signIn, whoIs } = await setUpUsers();
   const [root, anna] = [await proven("root"), await signIn("anna", "of anna")];
   await manage("UserChangePassword", { name: "anna", password: "another" });
   expect(await whoIs(root)).toBe("root");
@@ -73,7 +73,7 @@ test("changing a non-root user's password invalidates only that user's tokens", 
 });
 
 test("a deleted user's tokens are invalid for a new user of the same name", async () => {
-  const { manage, addAnna, proven, signIn, whoIs } = await withAnna();
+  const { manage, addAnna, proven, signIn, whoIs } = await setUpUsers();
   const tokens = [await proven("anna"), await signIn("anna", "of anna")];
   await manage("UserDelete", { name: "anna" });
   await addAnna();
@@ -82,14 +82,14 @@ test("a deleted user's tokens are invalid for a new user of the same name", asyn
 });
 
 test("a workload cannot sign in with a password, even if one was set", async () => {
-  const { manage, signIn } = await withAnna();
+  const { manage, signIn } = await setUpUsers();
   const name = `${"a1".repeat(20)}/${"c0".repeat(32)}`;
   await manage("UserAdd", { name, password: "of nobody" });
   await expect(signIn(name, "of nobody")).rejects.toThrow("authentication failed");
 });
 
 test("a snapshot has the clients' keys, and no credentials", async () => {
-  const { ask, store, proven } = await withAnna();
+  const { ask, store, proven } = await setUpUsers();
   await ask("etcdserverpb.KV/Put", { key: base64("a"), value: base64("1") });
   await proven("root");
   const [system, ...data] = (await store.copy()).listing.lists;
@@ -98,28 +98,28 @@ test("a snapshot has the clients' keys, and no credentials", async () => {
 });
 
 test("a watch ends when its token is invalidated", async () => {
-  const { ask, manage, store, signIn } = await withAnna();
+  const { ask, manage, store, signIn } = await setUpUsers();
   const token = await signIn("anna", "of anna");
   const watching = client({ store }, "anna", token);
-  const told: object[] = [];
+  const responses: object[] = [];
   const ended = watching
     .listen(
       "etcdserverpb.Watch/Watch",
       { create_request: { key: base64("a") } },
       signal,
-      (answer) => told.push(answer) > 0,
+      (response) => responses.push(response) > 0,
     )
     .catch(({ message }: Error) => message);
-  await expect.poll(() => told.length, patience).toBe(1);
+  await expect.poll(() => responses.length, patience).toBe(1);
   await manage("UserChangePassword", { name: "anna", password: "another" });
   expect(await ended).toContain("auth token has ended");
   await ask("etcdserverpb.KV/Put", { key: base64("a"), value: base64("1") });
   await new Promise(setImmediate);
-  expect(told.length).toBe(1);
+  expect(responses.length).toBe(1);
 });
 
 test("a table stream ends when its token is invalidated", async () => {
-  const { manage, store, signIn } = await withAnna();
+  const { manage, store, signIn } = await setUpUsers();
   await manage("UserGrantRole", { user: "anna", role: "root" });
   const headers = {
     authorization: await signIn("anna", "of anna"),
@@ -133,13 +133,13 @@ test("a table stream ends when its token is invalidated", async () => {
 });
 
 test("an uncommitted read checks tokens locally at a node that has lost its cluster", async () => {
-  const { manage, store, proven } = await withAnna();
+  const { manage, store, proven } = await setUpUsers();
   await manage("UserGrantRole", { user: "anna", role: "root" });
   const [anna, headers] = [await proven("anna"), new Headers()];
-  const away = { code: "node.unavailable", reason: "it waits for the others" } as const;
-  const read: typeof store.read = async (consistency, look) => {
-    if (consistency !== "uncommitted") throw new CallError(away, away.reason);
-    return store.read(consistency, look);
+  const unavailable = { code: "node.unavailable", reason: "it waits for the others" } as const;
+  const read: typeof store.read = async (consistency, reader) => {
+    if (consistency !== "uncommitted") throw new CallError(unavailable, unavailable.reason);
+    return store.read(consistency, reader);
   };
   const app = createApp(fixture({ store: { ...store, read } }));
   const statusFor = async (token: string) => {

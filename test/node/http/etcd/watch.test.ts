@@ -12,7 +12,7 @@ import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";
 import { base64, client, patience } from "./client.ts";
 
-type Told = {
+type WatchMessage = {
   readonly fragment?: boolean;
   readonly events?: readonly { readonly kv: { readonly key: string } }[];
 };
@@ -26,33 +26,38 @@ test("a large revision is sent in fragments if requested, and otherwise in one m
   const watching = new AbortController();
   onTestFinished(() => watching.abort());
   const open = (fragment: boolean) => {
-    const told: Told[] = [];
+    const responses: WatchMessage[] = [];
     const create_request = { key: base64("a"), range_end: base64("z"), prev_kv: true, fragment };
-    void listen("etcdserverpb.Watch/Watch", { create_request }, watching.signal, (answer) => {
-      if ("events" in answer) told.push(answer as Told);
+    void listen("etcdserverpb.Watch/Watch", { create_request }, watching.signal, (response) => {
+      if ("events" in response) responses.push(response as WatchMessage);
       return true;
     });
-    return told;
+    return responses;
   };
-  const [whole, parted] = [open(false), open(true)];
+  const [whole, fragmented] = [open(false), open(true)];
   await ask("etcdserverpb.KV/DeleteRange", { key: base64("a"), range_end: base64("z") });
 
-  const keysOf = (told: readonly Told[]) =>
-    told.map(({ events = [] }) => events.map(({ kv }) => kv.key));
-  await expect.poll(() => keysOf(whole), patience).toEqual([keys]);
-  await expect.poll(() => keysOf(parted), patience).toEqual(keys.map((key) => [key]));
-  expect(parted.map(({ fragment = false }) => fragment)).toEqual([true, true, false]);
+  const eventKeys = (responses: readonly WatchMessage[]) =>
+    responses.map(({ events = [] }) => events.map(({ kv }) => kv.key));
+  await expect.poll(() => eventKeys(whole), patience).toEqual([keys]);
+  await expect.poll(() => eventKeys(fragmented), patience).toEqual(keys.map((key) => [key]));
+  expect(fragmented.map(({ fragment = false }) => fragment)).toEqual([true, true, false]);
 });
 
 test("a watch of an empty range is refused, as in etcd", async () => {
   const { listen } = client();
   const watching = new AbortController();
   onTestFinished(() => watching.abort());
-  const told: object[] = [];
+  const responses: object[] = [];
   const create_request = { key: base64("b"), range_end: base64("a") };
-  void listen(watchPath, { create_request }, watching.signal, (answer) => told.push(answer) > 0);
+  void listen(
+    watchPath,
+    { create_request },
+    watching.signal,
+    (response) => responses.push(response) > 0,
+  );
   await expect
-    .poll(() => told, patience)
+    .poll(() => responses, patience)
     .toMatchObject([
       { watch_id: "-1", canceled: true, cancel_reason: "mvcc: watcher range is empty" },
     ]);
@@ -61,7 +66,7 @@ test("a watch of an empty range is refused, as in etcd", async () => {
 const watchPath = "etcdserverpb.Watch/Watch";
 
 /** Puts 2,000 keys in one machine's store, and deletes them in one revision. */
-function deletedAtOnce() {
+function deleteInOneRevision() {
   const store = emptyStore();
   const key = (at: number) => toBytes(`k${String(at).padStart(4, "0")}`);
   for (let at = 0; at < 2_000; at += 1) {
@@ -74,16 +79,16 @@ function deletedAtOnce() {
 }
 
 test("the events of a large revision are collected in steps, and come together", () => {
-  const { steps } = deletedAtOnce();
+  const { steps } = deleteInOneRevision();
   expect(steps.next().done).toBe(false);
   expect(finish(steps)).toMatchObject({ events: { length: 2_000 }, upTo: 3 });
 });
 
 test("a revision that is compacted between two steps is not sent in part", () => {
-  const { store, steps } = deletedAtOnce();
+  const { store, steps } = deleteInOneRevision();
   steps.next();
   store.compacted = 4;
-  // Each call forgets a thousand changes: the puts, and half of the deletions.
+  // Each call removes a thousand old changes: first the puts, then half of the deletions.
   for (const _ of [1, 2, 3]) collectCompacted(store, currentMoment(store));
   expect(finish(steps)).toBeNull();
 });

@@ -11,25 +11,25 @@ import { base64, client, patience } from "./client.ts";
 const keyCount = 2_500;
 const range = { key: base64("k"), range_end: base64("l") };
 
-/** A store whose keys are all deleted in one revision, and room for one watch's events of it. */
+/** A store whose keys are all deleted in one revision, with a budget that fits those events for one watch. */
 async function open(stallTimeoutMs: number) {
   const store = loneStore();
   const { service } = fixture({ store });
   const { ask } = client({ store });
-  const room = createResponseBudget({ bytesMax: 1, waitingMax: 10, stallTimeoutMs });
+  const budget = createResponseBudget({ bytesMax: 1, waitingMax: 10, stallTimeoutMs });
   for (let from = 0; from < keyCount; from += 100) {
     const keys = Array.from({ length: 100 }, (_, at) => base64(`k${from + at}`));
     await ask("etcdserverpb.KV/Txn", { success: keys.map((key) => ({ request_put: { key } })) });
   }
 
-  /** A client that takes a long response only when told to. */
+  /** A client that reads a long response only when the test calls `take`. */
   function connect() {
-    const ending = new AbortController();
-    const { signal } = ending;
+    const controller = new AbortController();
+    const { signal } = controller;
     const taken = Promise.withResolvers<void>();
     const state = { eventCounts: [] as number[], isWaiting: false, isCut: false };
     const leave = () => {
-      ending.abort();
+      controller.abort();
       taken.resolve();
     };
     onTestFinished(leave);
@@ -47,9 +47,9 @@ async function open(stallTimeoutMs: number) {
           state.isCut = true;
           leave();
         },
-        drained: () => conversation.drained(),
+        drained: () => handler.drained(),
       },
-      room,
+      budget,
     );
     const reserve: typeof outbox.reserve = (bytes) => {
       const reservation = outbox.reserve(bytes);
@@ -57,8 +57,8 @@ async function open(stallTimeoutMs: number) {
       return reservation;
     };
     const call = { service, signal, caller: null, address: "" };
-    const conversation = watch(call, { ...outbox, reserve, end: () => undefined });
-    conversation.receive(fromJson(watchRequest, { create_request: { ...range, prev_kv: true } }));
+    const handler = watch(call, { ...outbox, reserve, end: () => undefined });
+    handler.receive(fromJson(watchRequest, { create_request: { ...range, prev_kv: true } }));
     return { state, take: () => taken.resolve(), leave };
   }
 

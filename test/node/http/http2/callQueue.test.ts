@@ -7,7 +7,7 @@ const turn = () => new Promise((resolve) => setImmediate(resolve));
 const numbered = (name: string, count: number) =>
   Array.from({ length: count }, (_, at) => `${name} ${at + 1}`);
 
-/** `send` sends a connection's calls in one piece. `begun` has the names of those that have begun. */
+/** `send` sends a connection's calls in one piece. `begun` lists the calls that have started. */
 function open(perTurn?: number) {
   const enter = createCallQueue(perTurn);
   const begun: string[] = [];

@@ -45,17 +45,17 @@ const echo = (stream: Stream): void => {
     drain: () => undefined,
   });
 };
-type Answer = (stream: Stream, headers: Headers) => void;
-const silent: Answer = () => undefined;
+type Handler = (stream: Stream, headers: Headers) => void;
+const silent: Handler = () => undefined;
 
-async function serve(answer: Answer, idleMs = patienceMs, greetingMs = patienceMs) {
+async function serve(handler: Handler, idleMs = patienceMs, greetingMs = patienceMs) {
   const connections: Connection[] = [];
   const sockets: Socket[] = [];
   const server = createServer((socket) => {
     sockets.push(socket);
     const connection = openConnection(socket, {
       accept: (calls) => {
-        for (const { stream, headers } of calls) answer(stream, headers);
+        for (const { stream, headers } of calls) handler(stream, headers);
       },
       greetingMs,
       idleMs,
@@ -75,7 +75,7 @@ function open(port: number, options: SecureClientSessionOptions = {}): ClientHtt
   return session;
 }
 
-async function ask(session: ClientHttp2Session, body: Buffer, headers = {}) {
+async function callEcho(session: ClientHttp2Session, body: Buffer, headers = {}) {
   const stream = session.request({ ":method": "POST", ":path": "/echo", ...headers });
   const pieces: Buffer[] = [];
   let status: unknown = null;
@@ -98,9 +98,9 @@ test.each([
   const bodies = [0, 1, 16_384, 70_000, 300_000].map((length) =>
     Buffer.alloc(length, length % 251),
   );
-  const answers = await Promise.all(bodies.map((body) => ask(session, body)));
-  expect(answers.map(({ status }) => status)).toEqual(bodies.map(() => "0"));
-  for (const [at, answer] of answers.entries())
+  const responses = await Promise.all(bodies.map((body) => callEcho(session, body)));
+  expect(responses.map(({ status }) => status)).toEqual(bodies.map(() => "0"));
+  for (const [at, answer] of responses.entries())
     expect(answer.body.equals(bodies[at] ?? head)).toBe(true);
 });
 
@@ -114,7 +114,7 @@ test("every character that a header may have is read", async () => {
   const all = String.fromCharCode(...Array.from({ length: 95 }, (_, at) => at + 32)).trim();
   // The Huffman code of these is shorter, so the client uses it.
   const texts = [all, "aeiost012".repeat(9), "%-./3456789=A_bdfghlmnpru".repeat(3)];
-  for (const x of texts) await ask(session, head, { x });
+  for (const x of texts) await callEcho(session, head, { x });
   expect(seen).toEqual(texts);
 });
 
@@ -123,10 +123,10 @@ test.each([0, 1_024])(
   async (headerTableSize) => {
     const { port } = await serve(echo);
     const session = open(port, { settings: { headerTableSize } });
-    for (const body of [head, head]) expect((await ask(session, body)).status).toBe("0");
+    for (const body of [head, head]) expect((await callEcho(session, body)).status).toBe("0");
     session.settings({ headerTableSize: 100 });
     await once(session, "localSettings");
-    expect((await ask(session, head)).status).toBe("0");
+    expect((await callEcho(session, head)).status).toBe("0");
   },
 );
 
@@ -150,34 +150,34 @@ test("several calls together may send more than the window of one", async () => 
   const { port } = await serve((stream) => void streams.push(stream));
   const session = open(port);
   const body = Buffer.alloc(100_000, 7);
-  const asked = [1, 2, 3, 4, 5].map(() => ask(session, body));
-  const taken = () => streams.reduce((sum, { credit }) => sum + credit.received, 0);
-  await expect.poll(taken).toBe(262_144);
+  const pending = [1, 2, 3, 4, 5].map(() => callEcho(session, body));
+  const receivedBytes = () => streams.reduce((sum, { credit }) => sum + credit.received, 0);
+  await expect.poll(receivedBytes).toBe(262_144);
   for (const stream of streams) echo(stream);
-  for (const answer of await Promise.all(asked)) expect(answer.body.equals(body)).toBe(true);
+  for (const answer of await Promise.all(pending)) expect(answer.body.equals(body)).toBe(true);
 });
 
 test("data that arrives before there is a listener is buffered, up to the window", async () => {
   const streams: Stream[] = [];
   const { port } = await serve((stream) => void streams.push(stream));
   const body = Buffer.alloc(200_000, 7);
-  const asked = ask(open(port), body);
+  const pending = callEcho(open(port), body);
   await expect.poll(() => streams[0]?.credit.received).toBe(65_535);
   for (const stream of streams) echo(stream);
-  expect((await asked).body.equals(body)).toBe(true);
+  expect((await pending).body.equals(body)).toBe(true);
 });
 
 test("a graceful close accepts no further calls, and closes after the last one", async () => {
   const streams: Stream[] = [];
   const { port, connections } = await serve((stream) => void streams.push(stream));
   const session = open(port);
-  const asked = ask(session, head);
+  const pending = callEcho(session, head);
   await expect.poll(() => streams).toHaveLength(1);
-  const farewell = once(session, "goaway");
+  const goAway = once(session, "goaway");
   connections[0]?.closeGracefully();
-  expect((await farewell)[0]).toBe(codes.none);
+  expect((await goAway)[0]).toBe(codes.none);
   for (const stream of streams) echo(stream);
-  expect((await asked).status).toBe("0");
+  expect((await pending).status).toBe("0");
   if (!session.destroyed) await once(session, "close");
 });
 
@@ -189,26 +189,31 @@ test("an idle connection closes after a timeout, but not during a call", async (
     echo(stream);
   }, idleMs);
   const session = open(port);
-  expect((await ask(session, head)).status).toBe("0");
+  expect((await callEcho(session, head)).status).toBe("0");
   vi.advanceTimersByTime(idleMs);
   if (!session.destroyed) await once(session, "close");
 });
 
 test("a client that does not complete the preface and settings in time is disconnected", async () => {
   const { port } = await serve(silent, patienceMs, 20);
-  expect(farewellOf(await say(port, [preface.subarray(0, 10)]))).toBe(codes.none);
-  expect(farewellOf(await say(port, [preface]))).toBe(codes.none);
+  expect(goAwayCode(await sendFrames(port, [preface.subarray(0, 10)]))).toBe(codes.none);
+  expect(goAwayCode(await sendFrames(port, [preface]))).toBe(codes.none);
 });
 
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-const settled = Buffer.concat([preface, encodeFrameHead(types.settings, 0, 0, 0)]);
+const prefaceAndSettings = Buffer.concat([preface, encodeFrameHead(types.settings, 0, 0, 0)]);
 const frame = (type: number, bits: number, stream: number, payload: Uint8Array = Buffer.alloc(0)) =>
   Buffer.concat([encodeFrameHead(type, bits, stream, payload.length), payload]);
 const request = literal(":path", "/x");
-const begin = (id: number, bits = 0) => frame(types.headers, flags.endHeaders + bits, id, request);
+const headersFrame = (id: number, bits = 0) =>
+  frame(types.headers, flags.endHeaders + bits, id, request);
 
-/** Sends all of `words`. Returns the answers until the connection ends, or `until` returns true. */
-async function say(port: number, words: readonly Buffer[], until = (_: readonly Frame[]) => false) {
+/** Sends all of `outgoing`. Returns the frames received until the connection ends or `until` returns true. */
+async function sendFrames(
+  port: number,
+  outgoing: readonly Buffer[],
+  until = (_: readonly Frame[]) => false,
+) {
   const socket = dial({ port, host: "127.0.0.1" });
   const frames: Frame[] = [];
   const read = createFrameReader((each) =>
@@ -222,56 +227,64 @@ async function say(port: number, words: readonly Buffer[], until = (_: readonly 
       if (until(frames)) resolve();
     });
   });
-  socket.write(Buffer.concat(words));
+  socket.write(Buffer.concat(outgoing));
   await ended;
   socket.destroy();
   return frames;
 }
 
-const farewellOf = (frames: readonly Frame[]) =>
+const goAwayCode = (frames: readonly Frame[]) =>
   frames.find(({ type }) => type === types.goAway)?.payload.readUInt32BE(4);
 
 test.each<[string, readonly Buffer[], number]>([
   ["no preface", [Buffer.from("PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n")], codes.protocol],
-  ["a call before the settings", [preface, begin(1)], codes.protocol],
+  ["a call before the settings", [preface, headersFrame(1)], codes.protocol],
   [
     "a frame that is too large",
-    [settled, encodeFrameHead(types.data, 0, 1, 16_385)],
+    [prefaceAndSettings, encodeFrameHead(types.data, 0, 1, 16_385)],
     codes.frameSize,
   ],
-  ["a call of an even number", [settled, begin(2)], codes.protocol],
-  ["data of no call", [settled, frame(types.data, 0, 1, head)], codes.protocol],
-  ["a reset of no call", [settled, encodeFrame(types.reset, 1, 8)], codes.protocol],
+  ["a call of an even number", [prefaceAndSettings, headersFrame(2)], codes.protocol],
+  ["data of no call", [prefaceAndSettings, frame(types.data, 0, 1, head)], codes.protocol],
+  ["a reset of no call", [prefaceAndSettings, encodeFrame(types.reset, 1, 8)], codes.protocol],
   [
     "data after the end",
-    [settled, begin(1, flags.endStream), frame(types.data, 0, 1, head)],
+    [prefaceAndSettings, headersFrame(1, flags.endStream), frame(types.data, 0, 1, head)],
     codes.streamClosed,
   ],
-  ["headers amid a request", [settled, begin(1), begin(1)], codes.protocol],
+  [
+    "headers amid a request",
+    [prefaceAndSettings, headersFrame(1), headersFrame(1)],
+    codes.protocol,
+  ],
   [
     "a frame amid headers",
-    [settled, frame(types.headers, 0, 1, request), frame(types.ping, 0, 0, Buffer.alloc(8))],
+    [
+      prefaceAndSettings,
+      frame(types.headers, 0, 1, request),
+      frame(types.ping, 0, 0, Buffer.alloc(8)),
+    ],
     codes.protocol,
   ],
   [
     "another call's headers amid headers",
-    [settled, frame(types.headers, 0, 1), frame(types.continuation, 4, 3)],
+    [prefaceAndSettings, frame(types.headers, 0, 1), frame(types.continuation, 4, 3)],
     codes.protocol,
   ],
   [
     "a continuation of nothing",
-    [settled, frame(types.continuation, 4, 1, request)],
+    [prefaceAndSettings, frame(types.continuation, 4, 1, request)],
     codes.protocol,
   ],
   [
     "headers that are no code",
-    [settled, frame(types.headers, 4, 1, Buffer.from([0xbe]))],
+    [prefaceAndSettings, frame(types.headers, 4, 1, Buffer.from([0xbe]))],
     codes.compression,
   ],
   [
     "headers without end",
     [
-      settled,
+      prefaceAndSettings,
       frame(types.headers, 0, 1),
       ...Array<Buffer>(400).fill(frame(types.continuation, 0, 1)),
     ],
@@ -279,34 +292,42 @@ test.each<[string, readonly Buffer[], number]>([
   ],
   [
     "more padding than frame",
-    [settled, begin(1), frame(types.data, flags.padded, 1, Buffer.from([9, 1]))],
+    [prefaceAndSettings, headersFrame(1), frame(types.data, flags.padded, 1, Buffer.from([9, 1]))],
     codes.protocol,
   ],
   [
     "more data than the window",
-    [settled, begin(1), ...Array<Buffer>(5).fill(frame(types.data, 0, 1, Buffer.alloc(16_384)))],
+    [
+      prefaceAndSettings,
+      headersFrame(1),
+      ...Array<Buffer>(5).fill(frame(types.data, 0, 1, Buffer.alloc(16_384))),
+    ],
     codes.flowControl,
   ],
   [
     "a window that grows by nothing",
-    [settled, encodeFrame(types.windowUpdate, 0, 0)],
+    [prefaceAndSettings, encodeFrame(types.windowUpdate, 0, 0)],
     codes.protocol,
   ],
   [
     "a window that is too large",
-    [settled, encodeFrame(types.windowUpdate, 0, 2 ** 31 - 1)],
+    [prefaceAndSettings, encodeFrame(types.windowUpdate, 0, 2 ** 31 - 1)],
     codes.flowControl,
   ],
-  ["a ping of another length", [settled, frame(types.ping, 0, 0, head)], codes.frameSize],
-  ["settings of a call", [settled, frame(types.settings, 0, 1)], codes.protocol],
+  [
+    "a ping of another length",
+    [prefaceAndSettings, frame(types.ping, 0, 0, head)],
+    codes.frameSize,
+  ],
+  ["settings of a call", [prefaceAndSettings, frame(types.settings, 0, 1)], codes.protocol],
   [
     "settings that are cut off",
-    [settled, frame(types.settings, 0, 0, Buffer.alloc(5))],
+    [prefaceAndSettings, frame(types.settings, 0, 0, Buffer.alloc(5))],
     codes.frameSize,
   ],
   [
     "settings that are acknowledged with more",
-    [settled, frame(types.settings, flags.ack, 0, Buffer.alloc(6))],
+    [prefaceAndSettings, frame(types.settings, flags.ack, 0, Buffer.alloc(6))],
     codes.frameSize,
   ],
   [
@@ -319,39 +340,59 @@ test.each<[string, readonly Buffer[], number]>([
     [frame(types.settings, 0, 0, Buffer.of(0, 5, 0, 0, 0, 9))],
     codes.protocol,
   ],
-  ["a call with a lower id than the last", [settled, begin(5), begin(3)], codes.protocol],
   [
-    "a priority of no call",
-    [settled, frame(types.priority, 0, 0, Buffer.alloc(5))],
+    "a call with a lower id than the last",
+    [prefaceAndSettings, headersFrame(5), headersFrame(3)],
     codes.protocol,
   ],
-  ["a priority of another length", [settled, frame(types.priority, 0, 1)], codes.frameSize],
-  ["a farewell of a call", [settled, encodeFrame(types.goAway, 1, 0, 0)], codes.protocol],
-  ["a farewell that is cut off", [settled, encodeFrame(types.goAway, 0, 0)], codes.frameSize],
-  ["a promise", [settled, frame(types.pushPromise, 4, 1, request)], codes.protocol],
+  [
+    "a priority of no call",
+    [prefaceAndSettings, frame(types.priority, 0, 0, Buffer.alloc(5))],
+    codes.protocol,
+  ],
+  [
+    "a priority of another length",
+    [prefaceAndSettings, frame(types.priority, 0, 1)],
+    codes.frameSize,
+  ],
+  [
+    "a farewell of a call",
+    [prefaceAndSettings, encodeFrame(types.goAway, 1, 0, 0)],
+    codes.protocol,
+  ],
+  [
+    "a farewell that is cut off",
+    [prefaceAndSettings, encodeFrame(types.goAway, 0, 0)],
+    codes.frameSize,
+  ],
+  ["a promise", [prefaceAndSettings, frame(types.pushPromise, 4, 1, request)], codes.protocol],
   [
     "calls that are taken back, one after another",
     [
-      settled,
+      prefaceAndSettings,
       ...Array.from({ length: 1_200 }, (_, at) => [
-        begin(2 * at + 1),
+        headersFrame(2 * at + 1),
         encodeFrame(types.reset, 2 * at + 1, 8),
       ]).flat(),
     ],
     codes.enhanceYourCalm,
   ],
-])("the connection ends: %s", async (_what, words, code) => {
+])("the connection ends: %s", async (_what, outgoing, code) => {
   const { port } = await serve(silent);
-  expect(farewellOf(await say(port, words))).toBe(code);
+  expect(goAwayCode(await sendFrames(port, outgoing))).toBe(code);
 });
 
 test("calls beyond the concurrency limit are refused, and may be retried", async () => {
-  const begun: Stream[] = [];
-  const { port } = await serve((stream) => void begun.push(stream));
-  const words = Array.from({ length: streamsMax + 2 }, (_, at) => begin(2 * at + 1));
+  const started: Stream[] = [];
+  const { port } = await serve((stream) => void started.push(stream));
+  const outgoing = Array.from({ length: streamsMax + 2 }, (_, at) => headersFrame(2 * at + 1));
   const isReset = ({ type }: Frame) => type === types.reset;
-  const frames = await say(port, [settled, ...words], (all) => all.filter(isReset).length === 2);
-  expect(begun).toHaveLength(streamsMax);
+  const frames = await sendFrames(
+    port,
+    [prefaceAndSettings, ...outgoing],
+    (all) => all.filter(isReset).length === 2,
+  );
+  expect(started).toHaveLength(streamsMax);
   expect(
     frames.filter(isReset).map(({ stream, payload }) => [stream, payload.readUInt32BE(0)]),
   ).toEqual([
@@ -363,15 +404,17 @@ test("calls beyond the concurrency limit are refused, and may be retried", async
 test("cancelled calls return their part of the connection's window", async () => {
   const { port } = await serve(echo);
   const kibibyte = Buffer.alloc(1_024);
-  const words = Array.from({ length: 400 }, (_, at) => [
-    begin(2 * at + 1),
+  const outgoing = Array.from({ length: 400 }, (_, at) => [
+    headersFrame(2 * at + 1),
     frame(types.data, 0, 2 * at + 1, kibibyte),
     encodeFrame(types.reset, 2 * at + 1, 8),
   ]).flat();
-  const last = [begin(801), frame(types.data, flags.endStream, 801, kibibyte)];
-  const isAnswer = ({ type, stream }: Frame) => type === types.data && stream === 801;
-  const frames = await say(port, [settled, ...words, ...last], (all) => all.some(isAnswer));
-  expect(frames.find(isAnswer)?.payload).toHaveLength(1_024);
+  const last = [headersFrame(801), frame(types.data, flags.endStream, 801, kibibyte)];
+  const isResponse = ({ type, stream }: Frame) => type === types.data && stream === 801;
+  const frames = await sendFrames(port, [prefaceAndSettings, ...outgoing, ...last], (all) =>
+    all.some(isResponse),
+  );
+  expect(frames.find(isResponse)?.payload).toHaveLength(1_024);
 });
 
 test("unknown and obsolete frames are ignored", async () => {
@@ -382,8 +425,10 @@ test("unknown and obsolete frames are ignored", async () => {
     encodeFrame(types.goAway, 0, 0, 0),
   ];
   const isLast = ({ flags: bits, type }: Frame) => type === types.headers && (bits & 1) === 1;
-  const frames = await say(port, [settled, ...odd, begin(1, flags.endStream)], (all) =>
-    all.some(isLast),
+  const frames = await sendFrames(
+    port,
+    [prefaceAndSettings, ...odd, headersFrame(1, flags.endStream)],
+    (all) => all.some(isLast),
   );
   expect(frames.some(isLast)).toBe(true);
 });
@@ -393,12 +438,12 @@ test("a client that keeps sending and never reads is disconnected", async () => 
   const socket = dial({ port, host: "127.0.0.1" });
   onTestFinished(() => void socket.destroy());
   socket.on("error", () => undefined);
-  socket.write(settled);
+  socket.write(prefaceAndSettings);
   const pings = Buffer.concat(Array<Buffer>(50_000).fill(frame(types.ping, 0, 0, Buffer.alloc(8))));
   const isCut = new Promise<boolean>((resolve) => socket.on("close", () => resolve(true)));
   socket.pause();
-  const asking = setInterval(() => socket.writableNeedDrain || socket.write(pings), 1);
-  onTestFinished(() => clearInterval(asking));
+  const pingTimer = setInterval(() => socket.writableNeedDrain || socket.write(pings), 1);
+  onTestFinished(() => clearInterval(pingTimer));
   await expect.poll(() => sockets[0]?.destroyed).toBe(true);
   socket.resume();
   expect(await isCut).toBe(true);

@@ -60,8 +60,8 @@ test.each([
   ["a table size update after a header", "82 20", "after the first header"],
   ["invalid Huffman padding", "0081 00", "invalid Huffman code"],
   ["the end symbol inside a string", "0084 ffff ffff", "invalid Huffman code"],
-])("a header block is refused: %s", (_what, block, why) => {
-  expect(() => decodeHeaders(newTable(), hex(block))).toThrow(why);
+])("a header block is refused: %s", (_what, block, reason) => {
+  expect(() => decodeHeaders(newTable(), hex(block))).toThrow(reason);
 });
 
 test("a Huffman-decoded string takes no more memory than it has characters", () => {

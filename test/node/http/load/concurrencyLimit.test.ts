@@ -10,11 +10,11 @@ function open() {
   const clock = { nowMs: 0 };
   const window = createConcurrencyLimit(limits, () => clock.nowMs);
   /** One call that is an interval of its own. */
-  const call = (waitMs: number, ending: CallOutcome = "answered") => {
+  const call = (waitMs: number, outcome: CallOutcome = "answered") => {
     const sinceMs = clock.nowMs;
     window.start();
     clock.nowMs += Math.max(waitMs, limits.intervalMs);
-    window.end(clock.nowMs - waitMs, ending);
+    window.end(clock.nowMs - waitMs, outcome);
     return sinceMs;
   };
   const fill = () => {

@@ -3,19 +3,19 @@ import { createFairQueue, toClientNetwork } from "../../../../node/src/http/load
 
 const { signal } = new AbortController();
 
-/** Many callers at once, and the order in which their work was done. */
-function crowd(waitingMax = 10_000) {
-  const turns = createFairQueue(waitingMax);
+/** A queue for many concurrent callers that records the order in which their work ran. */
+function createTestQueue(waitingMax = 10_000) {
+  const enqueue = createFairQueue(waitingMax);
   const done: string[] = [];
   const ask = (address: string, name: string, until = signal) =>
-    turns({ address, name, signal: until }, async () => {
+    enqueue({ address, name, signal: until }, async () => {
       done.push(`${name}@${address}`);
     });
   return { done, ask };
 }
 
 test("a flood does not delay other requests, even from behind the same gateway", async () => {
-  const { done, ask } = crowd();
+  const { done, ask } = createTestQueue();
   const flood = Array.from({ length: 500 }, () => ask("gateway", "root"));
   await Promise.all([ask("gateway", "anna"), ask("home", "root")]);
   expect(done.length).toBeLessThan(6);
@@ -24,7 +24,7 @@ test("a flood does not delay other requests, even from behind the same gateway",
 });
 
 test("a full queue refuses the requests of the client that has the most", async () => {
-  const { done, ask } = crowd(20);
+  const { done, ask } = createTestQueue(20);
   const flood = Array.from({ length: 500 }, () => ask("gateway", "root").catch(String));
   const others = ["anna", "bert", "cleo"].map((name) => ask("gateway", name));
   await Promise.all([...others, ask("home", "root")]);
@@ -34,19 +34,19 @@ test("a full queue refuses the requests of the client that has the most", async 
 });
 
 test("the newest request for a name waits only for the one that is running", async () => {
-  const turns = createFairQueue(10_000);
+  const enqueue = createFairQueue(10_000);
   let before = 0;
   const work = async () => {
     before += 1;
   };
-  const asker = { address: "gateway", name: "root", signal };
-  const flood = Array.from({ length: 200 }, () => turns(asker, work));
-  expect(await turns(asker, async () => before)).toBe(1);
+  const requester = { address: "gateway", name: "root", signal };
+  const flood = Array.from({ length: 200 }, () => enqueue(requester, work));
+  expect(await enqueue(requester, async () => before)).toBe(1);
   await Promise.all(flood);
 });
 
 test("an aborted request is not run", async () => {
-  const { done, ask } = crowd();
+  const { done, ask } = createTestQueue();
   const leaving = new AbortController();
   const first = ask("home", "root");
   const left = expect(ask("home", "anna", leaving.signal)).rejects.toThrow("expired in the queue");

@@ -11,7 +11,7 @@ import { toBytes } from "../../../../node/src/store/bytes.ts";
 const limits = { callsMin: 1, callsInitial: 10, callsMax: 10, targetMs: -1, intervalMs: 0 };
 const request = { service: "any", command: "", idempotencyKey: null, caller: null };
 
-async function allowedAfter(fault: CallFault): Promise<number> {
+async function limitAfterFault(fault: CallFault): Promise<number> {
   const fails: Partial<NodeApi> = {
     command: () => Promise.reject(new CallError(fault, "as the test says")),
   };
@@ -23,7 +23,7 @@ async function allowedAfter(fault: CallFault): Promise<number> {
 test.each<[CallFault]>([[{ code: "leader.lost" }], [{ code: "leader.unknown" }]])(
   "a call that fails because there is no leader does not lower the limit: $code",
   async (fault) => {
-    expect(await allowedAfter(fault)).toBe(limits.callsInitial);
+    expect(await limitAfterFault(fault)).toBe(limits.callsInitial);
   },
 );
 
@@ -31,47 +31,50 @@ test.each<[CallFault]>([
   [{ code: "commit.timeout", waitedMs: 5_000 }],
   [{ code: "overloaded", retryAfterMs: 1_000 }],
 ])("a call that timed out or met an overloaded leader lowers the limit: $code", async (fault) => {
-  expect(await allowedAfter(fault)).toBe(8);
+  expect(await limitAfterFault(fault)).toBe(8);
 });
 
 test.each([
   [true, limits.callsInitial],
   [false, 8],
-])("a slow success lowers the limit unless there was an election: %s", async (was, allowed) => {
-  const slow: Partial<NodeApi> = {
-    command: async () => ({ index: 1, term: term(1), result: "" }),
-    wasLeaderlessSince: () => was,
-  };
-  const { service, writes } = guardService(slow as NodeApi, limits);
-  await service.command(request, true);
-  expect(writes.allowed()).toBe(allowed);
-});
+])(
+  "a slow success lowers the limit unless there was an election: %s",
+  async (wasLeaderless, allowed) => {
+    const slow: Partial<NodeApi> = {
+      command: async () => ({ index: 1, term: term(1), result: "" }),
+      wasLeaderlessSince: () => wasLeaderless,
+    };
+    const { service, writes } = guardService(slow as NodeApi, limits);
+    await service.command(request, true);
+    expect(writes.allowed()).toBe(allowed);
+  },
+);
 
 test("quote requests have a limit of their own, apart from reads", async () => {
-  expect(await begunOf("attestation", (service) => service.attestation("00"))).toBe(4);
+  expect(await countAdmitted("attestation", (service) => service.attestation("00"))).toBe(4);
 });
 
 test("proof requests have a limit of their own, apart from reads", async () => {
-  expect(await begunOf("proof", (service) => service.proof(toBytes("a")))).toBe(32);
+  expect(await countAdmitted("proof", (service) => service.proof(toBytes("a")))).toBe(32);
 });
 
 /** How many of 2,000 calls that never end were admitted, while reads go on. */
-async function begunOf(
+async function countAdmitted(
   name: "attestation" | "proof",
-  ask: (service: NodeApi) => Promise<unknown>,
+  call: (service: NodeApi) => Promise<unknown>,
 ): Promise<number> {
   const { promise: never } = Promise.withResolvers<never>();
-  let begun = 0;
+  let started = 0;
   const slowly = () => {
-    begun += 1;
+    started += 1;
     return never;
   };
   const slow: Partial<NodeApi> = { [name]: slowly, query: async () => 1 as never };
   const { service } = guardService(slow as NodeApi);
-  const asked = Array.from({ length: 2_000 }, () => ask(service));
-  await expect(Promise.race(asked)).rejects.toMatchObject({ fault: { code: "overloaded" } });
+  const calls = Array.from({ length: 2_000 }, () => call(service));
+  await expect(Promise.race(calls)).rejects.toMatchObject({ fault: { code: "overloaded" } });
   await expect(service.query("linearizable", () => 0)).resolves.toBe(1);
-  return begun;
+  return started;
 }
 
 test("writes in flight are limited by their bytes, and reads continue meanwhile", async () => {

@@ -5,10 +5,10 @@ import { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
 import { httpLimits } from "../../../../node/src/http/server.ts";
 import { loneStore } from "../../../support/loneStore.ts";
-import { host, increment, json, nextAnswer, start, untilClosed } from "../wire.ts";
+import { host, increment, json, nextResponse, readUntilClosed, start } from "../wire.ts";
 
 /** Longer than any of these tests takes. */
-const patient = { ...httpLimits, lingerMs: 60_000 };
+const longLingerLimits = { ...httpLimits, lingerMs: 60_000 };
 
 /** Runs in a separate thread. In the server's own, it would read before the server can close. */
 const sender = `
@@ -32,33 +32,33 @@ test.each([
   ["/login", /^413 .*expected at most 65536 bytes/],
   ["/v3/kv/put", /^413 .*etcdserver: request is too large.*expected at most 2796202 bytes/],
 ])("fetch always receives the refusal when 20 MiB are too much for %s", async (path, refusal) => {
-  const { server } = await start({ store: loneStore() }, { limits: patient });
+  const { server } = await start({ store: loneStore() }, { limits: longLingerLimits });
   const workerData = { url: `http://${host}:${server.port}${path}`, rounds: 5 };
   const worker = new Worker(sender, { eval: true, workerData });
   onTestFinished(() => void worker.terminate());
-  const [answers] = (await once(worker, "message")) as [readonly string[]];
-  expect(answers).toEqual(Array(5).fill(expect.stringMatching(refusal)));
+  const [responses] = (await once(worker, "message")) as [readonly string[]];
+  expect(responses).toEqual(Array(5).fill(expect.stringMatching(refusal)));
 });
 
 test("a client that reads only after sending everything receives the refusal", async () => {
-  const { open } = await start({}, { limits: patient });
+  const { open } = await start({}, { limits: longLingerLimits });
   const socket = await open();
   const body = Buffer.alloc(20 * 1_024 * 1_024, " ");
   socket.pause();
   socket.write(increment("/increment", [json, `content-length: ${body.length}`]));
   await new Promise((resolve) => socket.write(body, resolve));
-  const answer = untilClosed(socket);
+  const response = readUntilClosed(socket);
   socket.resume();
-  expect(await answer).toMatch(/^HTTP\/1\.1 413 /);
+  expect(await response).toMatch(/^HTTP\/1\.1 413 /);
 });
 
 test("bytes sent after a refusal are dropped, not parsed as a request", async () => {
-  const { open, asked } = await start({}, { limits: patient });
+  const { open, asked } = await start({}, { limits: longLingerLimits });
   const socket = await open();
   socket.write(increment("/increment", [json, "content-length: 2000000"]));
   socket.write(Buffer.alloc(2_000_000, " "));
   socket.write(increment("/increment"));
-  expect((await untilClosed(socket)).match(/HTTP\/1\.1 \d+/g)).toEqual(["HTTP/1.1 413"]);
+  expect((await readUntilClosed(socket)).match(/HTTP\/1\.1 \d+/g)).toEqual(["HTTP/1.1 413"]);
   expect(asked).toEqual([]);
 });
 
@@ -66,18 +66,18 @@ test.each([
   ["sends too much", { lingerBytesMax: 1_000_000 }],
   ["takes too long", { lingerMs: 10 }],
 ])("a client that %s after its refusal is disconnected", async (_how, limits) => {
-  const { server } = await start({}, { limits: { ...patient, ...limits } });
+  const { server } = await start({}, { limits: { ...longLingerLimits, ...limits } });
   // This client stays connected when the server closes. Only a reset ends it.
   const socket = connect({ port: server.port, host, allowHalfOpen: true });
   onTestFinished(() => void socket.destroy());
   const piece = Buffer.alloc(100_000);
-  const sendOn = (): void => {
-    if (socket.writable) socket.write(piece, sendOn);
+  const keepSending = (): void => {
+    if (socket.writable) socket.write(piece, keepSending);
   };
   socket.on("error", () => undefined);
   socket.write(increment("/increment", [json, "content-length: 2000000000"]));
-  expect(await nextAnswer(socket)).toMatch(/^HTTP\/1\.1 413 /);
-  const closed = untilClosed(socket);
-  sendOn();
+  expect(await nextResponse(socket)).toMatch(/^HTTP\/1\.1 413 /);
+  const closed = readUntilClosed(socket);
+  keepSending();
   await closed;
 });

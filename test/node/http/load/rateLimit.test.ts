@@ -4,36 +4,38 @@ import { expect, test } from "vitest";
 import { createRateLimit } from "../../../../node/src/http/load/rateLimit.ts";
 import { fixture } from "../fixture.ts";
 
-const still = { nowMs: () => 0, pause: () => Promise.reject(new Error("nobody is to wait")) };
-const asks = (remoteAddress: string, url = "/status", headers = {}) =>
+const frozenClock = { nowMs: () => 0, pause: () => Promise.reject(new Error("nobody is to wait")) };
+const requestFrom = (remoteAddress: string, url = "/status", headers = {}) =>
   ({ url, headers, socket: { remoteAddress } }) as unknown as IncomingMessage;
 
 test("each address has its own count, which resets every second", () => {
   let nowMs = 5_000;
-  const { check: refusalOf } = createRateLimit(2, fixture().service, {
-    ...still,
+  const { check: checkLimit } = createRateLimit(2, fixture().service, {
+    ...frozenClock,
     nowMs: () => nowMs,
   });
-  const isRefused = (address: string) => refusalOf(asks(address)) !== null;
+  const isRefused = (address: string) => checkLimit(requestFrom(address)) !== null;
   expect([1, 2, 3].map(() => isRefused("192.0.2.1"))).toEqual([false, false, true]);
   expect(isRefused("192.0.2.2")).toBe(false);
   nowMs += 999;
-  expect(refusalOf(asks("192.0.2.1"))).toMatchObject({ fault: { retryAfterMs: 1 } });
+  expect(checkLimit(requestFrom("192.0.2.1"))).toMatchObject({ fault: { retryAfterMs: 1 } });
   nowMs += 1;
   expect(isRefused("192.0.2.1")).toBe(false);
 });
 
 test("requests for /health and /metrics are not counted", () => {
-  const { check: refusalOf } = createRateLimit(1, fixture().service, still);
-  const refusals = ["/health", "/health?_=1", "/metrics"].map((url) => refusalOf(asks("a", url)));
+  const { check: checkLimit } = createRateLimit(1, fixture().service, frozenClock);
+  const refusals = ["/health", "/health?_=1", "/metrics"].map((url) =>
+    checkLimit(requestFrom("a", url)),
+  );
   expect(refusals).toEqual([null, null, null]);
 });
 
 test("a request with an invalid token counts towards its address", async () => {
-  const { check: refusalOf } = createRateLimit(1, fixture().service, still);
+  const { check: checkLimit } = createRateLimit(1, fixture().service, frozenClock);
   const headers = { authorization: "Bearer made-up" };
-  expect(await refusalOf(asks("192.0.2.1", "/status", headers))).toBeNull();
-  expect(refusalOf(asks("192.0.2.1"))).not.toBeNull();
+  expect(await checkLimit(requestFrom("192.0.2.1", "/status", headers))).toBeNull();
+  expect(checkLimit(requestFrom("192.0.2.1"))).not.toBeNull();
 });
 
 const call = (remoteAddress: string, waits = false) => ({
@@ -44,13 +46,13 @@ const call = (remoteAddress: string, waits = false) => ({
 });
 
 test("gRPC calls and HTTP requests share one count, and a refusal says when to retry", async () => {
-  const { admit, check: refusalOf } = createRateLimit(2, fixture().service, still);
+  const { admit, check: checkLimit } = createRateLimit(2, fixture().service, frozenClock);
   await admit(call("192.0.2.1"));
-  expect(await refusalOf(asks("192.0.2.1"))).toBeNull();
+  expect(await checkLimit(requestFrom("192.0.2.1"))).toBeNull();
   const refused = { fault: { code: "request.tooMany", retryAfterMs: 1_000 } };
   await expect(admit(call("192.0.2.1"))).rejects.toMatchObject(refused);
   const message = expect.stringMatching(/at most 2 requests .* in 1000 ms$/);
-  expect(await refusalOf(asks("192.0.2.1"))).toMatchObject({ message });
+  expect(await checkLimit(requestFrom("192.0.2.1"))).toMatchObject({ message });
 });
 
 test("a streaming call waits for the next second, and its messages are counted", async () => {
@@ -58,7 +60,7 @@ test("a streaming call waits for the next second, and its messages are counted",
   const pause = async (ms: number) => {
     nowMs += ms;
   };
-  const { admit, check: refusalOf } = createRateLimit(2, fixture().service, {
+  const { admit, check: checkLimit } = createRateLimit(2, fixture().service, {
     nowMs: () => nowMs,
     pause,
   });
@@ -67,5 +69,5 @@ test("a streaming call waits for the next second, and its messages are counted",
   const countMessage = await admit(call("192.0.2.1", true));
   expect(nowMs).toBe(1_000);
   countMessage();
-  expect(refusalOf(asks("192.0.2.1"))).not.toBeNull();
+  expect(checkLimit(requestFrom("192.0.2.1"))).not.toBeNull();
 });

@@ -1,15 +1,15 @@
-/** What a server does that has no room for more calls, over a real port. */
+/** Load shedding: what a server at its call limit does, over a real port. */
 import { expect, onTestFinished, test } from "vitest";
 import { overloaded } from "../../../../node/src/runtime/calls/calls.ts";
-import { held, increment, nextAnswer, start, untilClosed } from "../wire.ts";
+import { createBlockingService, increment, nextResponse, readUntilClosed, start } from "../wire.ts";
 
 const oneCall = { callsMin: 1, callsInitial: 1, callsMax: 1, targetMs: 1_000, intervalMs: 1_000 };
 const refusal = /^HTTP\/1\.1 503 .*"code":"overloaded".*"outcome":"definite"/s;
 const get = (path: string) => `GET ${path} HTTP/1.1\r\nhost: node\r\n\r\n`;
 
-/** A server with one increment under way, which is all that it allows. */
-async function full() {
-  const { service, arrived, letGo } = held();
+/** A server with one increment in flight, which is its limit. */
+async function startSaturatedServer() {
+  const { service, arrived, letGo } = createBlockingService();
   const server = await start(service, { callLimits: oneCall });
   const first = await server.open();
   first.write(increment("/increment"));
@@ -18,29 +18,29 @@ async function full() {
 }
 
 test("an increment at an overloaded node is refused with Retry-After", async () => {
-  const { open, first, letGo } = await full();
+  const { open, first, letGo } = await startSaturatedServer();
   for (const target of ["/increment", "/increment?forward=false"]) {
     const socket = await open();
     socket.write(increment(target));
-    const answer = await nextAnswer(socket);
-    expect(answer).toMatch(refusal);
-    expect(answer).toMatch(/^retry-after: [123]\r$/im);
-    expect(answer).toMatch(/^content-type: application\/problem\+json\r$/im);
+    const response = await nextResponse(socket);
+    expect(response).toMatch(refusal);
+    expect(response).toMatch(/^retry-after: [123]\r$/im);
+    expect(response).toMatch(/^content-type: application\/problem\+json\r$/im);
   }
   letGo();
-  expect(await nextAnswer(first)).toMatch(/^HTTP\/1\.1 200 /);
+  expect(await nextResponse(first)).toMatch(/^HTTP\/1\.1 200 /);
 });
 
 test("an increment at an overloaded node is refused before its body arrives", async () => {
-  const { open, letGo } = await full();
+  const { open, letGo } = await startSaturatedServer();
   const socket = await open();
   socket.write("POST /increment HTTP/1.1\r\nhost: node\r\ncontent-length: 60000\r\n\r\n{");
-  expect(await nextAnswer(socket)).toMatch(refusal);
+  expect(await nextResponse(socket)).toMatch(refusal);
   letGo();
 });
 
 test("a request is refused if the node becomes overloaded while its body arrives", async () => {
-  const { service, arrived, letGo } = held();
+  const { service, arrived, letGo } = createBlockingService();
   const { open, asked } = await start(service, { callLimits: oneCall });
   const slow = await open();
   slow.write(
@@ -50,29 +50,29 @@ test("a request is refused if the node becomes overloaded while its body arrives
   first.write(increment("/increment"));
   await arrived;
   slow.write('"by": 1}');
-  expect(await nextAnswer(slow)).toMatch(refusal);
+  expect(await nextResponse(slow)).toMatch(refusal);
   expect(asked.filter(([call]) => call === "command")).toEqual([]);
   letGo();
 });
 
 test("status, health, metrics and local reads are served at an overloaded node", async () => {
-  const { open, letGo } = await full();
+  const { open, letGo } = await startSaturatedServer();
   const socket = await open();
   socket.write(increment("/increment"));
-  await nextAnswer(socket);
+  await nextResponse(socket);
   const paths = ["/status", "/health", "/metrics", "/members", "/counter?consistency=local"];
   for (const path of paths) {
     socket.write(get(path));
-    expect(await nextAnswer(socket)).toMatch(/^HTTP\/1\.1 200 /);
+    expect(await nextResponse(socket)).toMatch(/^HTTP\/1\.1 200 /);
   }
   letGo();
 });
 
 test("reads have a limit of their own", async () => {
-  const { open, letGo } = await full();
+  const { open, letGo } = await startSaturatedServer();
   const socket = await open();
   socket.write(get("/counter"));
-  expect(await nextAnswer(socket)).toMatch(/^HTTP\/1\.1 200 /);
+  expect(await nextResponse(socket)).toMatch(/^HTTP\/1\.1 200 /);
   letGo();
 });
 
@@ -95,39 +95,39 @@ test("a linearizable read over the limit is refused, and a local read is not", a
   const second = await open();
   for (const path of ["/counter", "/counter?consistency=linearizable"]) {
     second.write(get(path));
-    expect(await nextAnswer(second)).toMatch(refusal);
+    expect(await nextResponse(second)).toMatch(refusal);
   }
   second.write(get("/counter?consistency=local"));
-  expect(await nextAnswer(second)).toMatch(/^HTTP\/1\.1 200 /);
+  expect(await nextResponse(second)).toMatch(/^HTTP\/1\.1 200 /);
   waiting.reject(overloaded("the end of this test"));
 });
 
 test("a connection stays usable after many refusals", async () => {
-  const { open, first, letGo } = await full();
+  const { open, first, letGo } = await startSaturatedServer();
   const socket = await open();
   for (let each = 0; each < 20; each++) {
     socket.write(increment("/increment"));
-    expect(await nextAnswer(socket)).toMatch(refusal);
+    expect(await nextResponse(socket)).toMatch(refusal);
   }
   letGo();
-  await nextAnswer(first);
+  await nextResponse(first);
   socket.write(increment("/increment?forward=false", ["connection: close"]));
-  const answered = untilClosed(socket);
-  letGoSoon(letGo);
-  expect(await answered).toMatch(/^HTTP\/1\.1 200 /);
+  const received = readUntilClosed(socket);
+  releaseRepeatedly(letGo);
+  expect(await received).toMatch(/^HTTP\/1\.1 200 /);
 });
 
 /** The service learns of the call only after the server has read it, so this tries repeatedly. */
-function letGoSoon(letGo: () => void): void {
+function releaseRepeatedly(letGo: () => void): void {
   const timer = setInterval(letGo, 1);
   onTestFinished(() => clearInterval(timer));
 }
 
 test("refusals are counted like other responses", async () => {
-  const { open, counted, letGo } = await full();
+  const { open, counted, letGo } = await startSaturatedServer();
   const socket = await open();
   socket.write(increment("/increment"));
-  await nextAnswer(socket);
+  await nextResponse(socket);
   expect(counted.join("\n")).toMatch(/http_requests_total.*\/increment.*503/);
   letGo();
 });

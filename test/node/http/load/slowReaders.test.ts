@@ -1,15 +1,15 @@
-/** Clients that do not read their answers. */
+/** Clients that do not read their responses. */
 import { once } from "node:events";
 import { expect, test } from "vitest";
 import { httpLimits } from "../../../../node/src/http/server.ts";
 import type { LogRecord, NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
-import { held, increment, nextAnswer, start, untilClosed } from "../wire.ts";
+import { createBlockingService, increment, nextResponse, readUntilClosed, start } from "../wire.ts";
 
 const readLog = "GET /log HTTP/1.1\r\nhost: node\r\n\r\n";
 
 /** More than the kernel buffers for a server. */
 const megabytes = 8;
-const bulky: Partial<NodeApi> = {
+const largeLog: Partial<NodeApi> = {
   log: () => ({
     entries: [{ ...entry, content: "x".repeat(megabytes * 1_048_576) }],
     firstIndex: 1,
@@ -24,12 +24,12 @@ const entry: Omit<LogRecord, "content"> = {
   hash: "",
 };
 
-async function cut(reason: string, counted: readonly string[]): Promise<void> {
+async function waitForDrop(reason: string, counted: readonly string[]): Promise<void> {
   await expect.poll(() => counted).toContain(`http_connections_dropped_total ${reason}`);
 }
 
 test("a client that pipelines too many requests without reading is disconnected", async () => {
-  const { service, arrived } = held();
+  const { service, arrived } = createBlockingService();
   const limits = { ...httpLimits, aheadMax: 8 };
   const { open, counted } = await start(service, { limits });
   const socket = await open();
@@ -37,11 +37,11 @@ test("a client that pipelines too many requests without reading is disconnected"
   await arrived;
   expect(counted).toEqual([]);
   socket.write(increment("/increment"));
-  expect(await untilClosed(socket)).toBe("");
-  await cut("ahead", counted);
+  expect(await readUntilClosed(socket)).toBe("");
+  await waitForDrop("ahead", counted);
   const other = await open();
   other.write("GET /status HTTP/1.1\r\nhost: node\r\n\r\n");
-  expect(await nextAnswer(other)).toMatch(/^HTTP\/1.1 200/);
+  expect(await nextResponse(other)).toMatch(/^HTTP\/1.1 200/);
 });
 
 test("a client that reads its responses may pipeline any number of requests", async () => {
@@ -50,28 +50,29 @@ test("a client that reads its responses may pipeline any number of requests", as
   const socket = await open();
   for (let round = 1; round <= 20; round += 1) {
     socket.write(increment("/increment").repeat(8));
-    let answers = 0;
-    while (answers < 8) answers += (await nextAnswer(socket)).split("HTTP/1.1 200").length - 1;
+    let responseCount = 0;
+    while (responseCount < 8)
+      responseCount += (await nextResponse(socket)).split("HTTP/1.1 200").length - 1;
   }
   expect(counted.filter((name) => name.startsWith("http_connections"))).toEqual([]);
 });
 
 test("a client that does not read a response in time is disconnected", async () => {
   const limits = { ...httpLimits, readTimeoutMs: 40, checkMs: 10 };
-  const { open, counted } = await start(bulky, { limits });
+  const { open, counted } = await start(largeLog, { limits });
   const [greedy, patient] = [await open(), await open()];
   const closed = once(greedy, "close");
   greedy.pause();
   greedy.write(readLog);
-  await cut("stalled", counted);
+  await waitForDrop("stalled", counted);
   greedy.resume();
   await closed;
   patient.write(increment("/increment"));
-  expect(await nextAnswer(patient)).toMatch(/^HTTP\/1.1 200/);
+  expect(await nextResponse(patient)).toMatch(/^HTTP\/1.1 200/);
 });
 
 test("a slow call does not count as a stalled client", async () => {
-  const { service, arrived, letGo } = held();
+  const { service, arrived, letGo } = createBlockingService();
   const limits = { ...httpLimits, readTimeoutMs: 1, checkMs: 5 };
   const { open, counted } = await start(service, { limits });
   const [socket, other] = [await open(), await open()];
@@ -79,26 +80,26 @@ test("a slow call does not count as a stalled client", async () => {
   await arrived;
   for (let round = 1; round <= 5; round += 1) {
     other.write("GET /status HTTP/1.1\r\nhost: node\r\n\r\n");
-    await nextAnswer(other);
+    await nextResponse(other);
   }
   letGo();
-  expect(await nextAnswer(socket)).toMatch(/^HTTP\/1.1 200/);
+  expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 200/);
   expect(counted.filter((name) => name.startsWith("http_connections"))).toEqual([]);
 });
 
 test("unread response bytes are bounded, and the client with the most is disconnected", async () => {
   const limits = { ...httpLimits, unsentBytesMax: 20 * 1_048_576, checkMs: 60_000 };
-  const { open, counted } = await start(bulky, { limits });
+  const { open, counted } = await start(largeLog, { limits });
   const [greedy, modest] = [await open(), await open()];
   const closed = once(greedy, "close");
   greedy.pause();
   modest.pause();
   modest.write(readLog.replace("\r\n\r\n", "\r\nconnection: close\r\n\r\n"));
   greedy.write(readLog.repeat(4));
-  await cut("unsent", counted);
+  await waitForDrop("unsent", counted);
   greedy.resume();
   await closed;
   modest.resume();
-  expect((await untilClosed(modest)).length).toBeGreaterThan(megabytes * 1_048_576);
+  expect((await readUntilClosed(modest)).length).toBeGreaterThan(megabytes * 1_048_576);
   expect(counted.filter((name) => name.endsWith(" unsent"))).toHaveLength(1);
 });

@@ -31,41 +31,41 @@ const one = { readingMin: 1, readingMax: 1, callsMs: never };
 const two = { readingMin: 2, readingMax: 2, callsMs: never };
 
 test("while nothing is refused, no connection is paused", async () => {
-  const turns = createSocketRotation({ ...two, turnMs: 1, cooldownMs: never });
+  const socketRotation = createSocketRotation({ ...two, turnMs: 1, cooldownMs: never });
   const clients = sockets(10);
-  for (const client of clients) turns.arrived(client);
+  for (const client of clients) socketRotation.arrived(client);
   await turn();
   expect(paused(clients)).toBe(0);
 });
 
 test("while calls are refused, only a limited number of connections are read", async () => {
-  const turns = createSocketRotation({ ...two, turnMs: never, cooldownMs: never });
+  const socketRotation = createSocketRotation({ ...two, turnMs: never, cooldownMs: never });
   const clients = sockets(10);
-  turns.refused();
-  for (const client of clients) turns.arrived(client);
+  socketRotation.refused();
+  for (const client of clients) socketRotation.arrived(client);
   await turn();
   expect(paused(clients)).toBe(8);
 });
 
 test("a connection that sent its call yields to the one that waited longest", async () => {
-  const turns = createSocketRotation({ ...two, turnMs: never, cooldownMs: never });
+  const socketRotation = createSocketRotation({ ...two, turnMs: never, cooldownMs: never });
   const clients = sockets(4);
   const states = () => clients.map((each) => (each.paused ? "paused" : "read"));
-  turns.refused();
-  for (const client of clients) turns.arrived(client);
+  socketRotation.refused();
+  for (const client of clients) socketRotation.arrived(client);
   await turn();
   expect(states()).toEqual(["read", "read", "paused", "paused"]);
-  for (const client of clients.slice(0, 1)) turns.arrived(client);
+  for (const client of clients.slice(0, 1)) socketRotation.arrived(client);
   await turn();
   expect(states()).toEqual(["paused", "read", "read", "paused"]);
 });
 
 test("silent connections do not keep others from being read", async () => {
-  const turns = createSocketRotation({ ...two, turnMs: 1, cooldownMs: never });
+  const socketRotation = createSocketRotation({ ...two, turnMs: 1, cooldownMs: never });
   const clients = sockets(6);
   const read = new Set<number>();
-  turns.refused();
-  for (const client of clients) turns.arrived(client);
+  socketRotation.refused();
+  for (const client of clients) socketRotation.arrived(client);
   await turn();
   for (let rotation = 0; rotation < clients.length; rotation += 1) {
     clients.forEach((client, position) => {
@@ -78,17 +78,17 @@ test("silent connections do not keep others from being read", async () => {
 });
 
 test("all connections are read again once nothing has been refused for a while", async () => {
-  const turns = createSocketRotation({ ...one, turnMs: 1, cooldownMs: 5 });
+  const socketRotation = createSocketRotation({ ...one, turnMs: 1, cooldownMs: 5 });
   const clients = sockets(10);
-  turns.refused();
-  for (const client of clients) turns.arrived(client);
+  socketRotation.refused();
+  for (const client of clients) socketRotation.arrived(client);
   await turn();
   expect(paused(clients)).toBe(9);
   vi.advanceTimersByTime(5);
   expect(paused(clients)).toBe(9);
   vi.advanceTimersByTime(1);
   expect(paused(clients)).toBe(0);
-  for (const client of clients) turns.arrived(client);
+  for (const client of clients) socketRotation.arrived(client);
   await turn();
   expect(paused(clients)).toBe(0);
 });
@@ -96,13 +96,14 @@ test("all connections are read again once nothing has been refused for a while",
 test("fewer connections are read at a time when calls are slow, and more when they are fast", async () => {
   const limits = { readingMin: 2, readingMax: 8, turnMs: never, cooldownMs: never };
   const read = async (callsMs: number, turnsTaken: number) => {
-    const turns = createSocketRotation({ ...limits, callsMs });
+    const socketRotation = createSocketRotation({ ...limits, callsMs });
     const clients = sockets(20);
-    turns.refused();
-    for (const client of clients) turns.arrived(client);
+    socketRotation.refused();
+    for (const client of clients) socketRotation.arrived(client);
     await turn();
     for (let each = 0; each < turnsTaken; each++) {
-      for (const client of clients.filter(({ paused: waits }) => !waits)) turns.arrived(client);
+      for (const client of clients.filter(({ paused: waits }) => !waits))
+        socketRotation.arrived(client);
       await turn();
     }
     return clients.length - paused(clients);
@@ -113,12 +114,12 @@ test("fewer connections are read at a time when calls are slow, and more when th
 });
 
 test("closed connections take no turn", async () => {
-  const turns = createSocketRotation({ ...one, turnMs: never, cooldownMs: never });
+  const socketRotation = createSocketRotation({ ...one, turnMs: never, cooldownMs: never });
   const [gone, waits] = [socket(), socket()];
-  turns.refused();
+  socketRotation.refused();
   gone.destroyed = true;
-  turns.arrived(gone);
-  turns.arrived(waits);
+  socketRotation.arrived(gone);
+  socketRotation.arrived(waits);
   await turn();
   expect(waits.paused).toBe(false);
 });

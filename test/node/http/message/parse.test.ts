@@ -18,10 +18,10 @@ test("the parser accepts and refuses the same texts as JSON.parse", () => {
   const broken = fc
     .tuple(fc.json(), fc.nat(), fc.constantFrom("", ",", "]", "}", '"', ":", "0", "\\", "\u0001"))
     .map(([json, at, put]) => {
-      const place = at % (json.length + 1);
-      return json.slice(0, place) + put + json.slice(place + 1);
+      const position = at % (json.length + 1);
+      return json.slice(0, position) + put + json.slice(position + 1);
     });
-  const outcomeOf = (read: (json: string) => unknown, json: string) => {
+  const tryParse = (read: (json: string) => unknown, json: string) => {
     try {
       return { value: read(json) };
     } catch (error) {
@@ -30,7 +30,7 @@ test("the parser accepts and refuses the same texts as JSON.parse", () => {
   };
   fc.assert(
     fc.property(broken, (json) => {
-      expect(outcomeOf(parse, json)).toEqual(outcomeOf(JSON.parse, json));
+      expect(tryParse(parse, json)).toEqual(tryParse(JSON.parse, json));
     }),
     { numRuns: 2_000 },
   );

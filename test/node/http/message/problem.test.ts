@@ -9,12 +9,18 @@ import type { ReceiptFault } from "../../../../node/src/runtime/proofs/receipts.
 import { commandBytesMax } from "../../../../node/src/stateMachine/limits.ts";
 import { failing, fixture, leaderUrl } from "../fixture.ts";
 
-type Document = { code: string; detail: string; status: number; outcome: string; leader?: string };
+type ProblemDocument = {
+  code: string;
+  detail: string;
+  status: number;
+  outcome: string;
+  leader?: string;
+};
 
-async function problemOf(path: string, init: RequestInit = {}, parts = fixture()) {
-  const response = await createApp(parts).request(path, init);
+async function fetchProblem(path: string, init: RequestInit = {}, appOptions = fixture()) {
+  const response = await createApp(appOptions).request(path, init);
   expect(response.headers.get("content-type")).toBe("application/problem+json");
-  const document = (await response.json()) as Document;
+  const document = (await response.json()) as ProblemDocument;
   expect(document.status).toBe(response.status);
   return { ...document, headers: response.headers };
 }
@@ -44,11 +50,11 @@ test("a problem document has type, title, status, code, detail and outcome", asy
 
 test("no response contains terminal control characters", () => {
   const reason = "\u009b2J\u202e";
-  const answers = [
+  const responses = [
     problemResponse(new CallError({ code: "command.refused", reason }, reason)),
     jsonResponse({ waitingFor: reason }),
   ];
-  for (const { body } of answers) {
+  for (const { body } of responses) {
     expect(body).toMatch(/^[ -~]+$/);
     expect(Object.values(JSON.parse(body))).toContain(reason);
   }
@@ -70,21 +76,21 @@ test.each([
   ["null", 'body: expected an object with "by", got null'],
   ["7", 'body: expected an object with "by", got 7'],
 ])("the body %s is refused with what was wrong and what was expected", async (body, detail) => {
-  const parts = fixture();
-  const problem = await problemOf("/increment", increment(body), parts);
+  const appOptions = fixture();
+  const problem = await fetchProblem("/increment", increment(body), appOptions);
   expect(problem).toMatchObject({ status: 400, code: "request.invalid", detail });
   expect(problem).toMatchObject({ problems: [detail] });
-  expect(parts.asked).toEqual([]);
+  expect(appOptions.asked).toEqual([]);
 });
 
 test("a body may have 1000 levels, and a deeper one is refused before it is parsed", async () => {
   const nested = (lists: number) => `{"by": ${"[".repeat(lists)}${"]".repeat(lists)}}`;
-  expect(await problemOf("/increment", increment(nested(999)))).toMatchObject({
+  expect(await fetchProblem("/increment", increment(nested(999)))).toMatchObject({
     status: 400,
     detail: expect.stringContaining(byExpected),
   });
   // The rest is not JSON, but it was never parsed.
-  expect(await problemOf("/increment", increment(`${nested(1_000)}?`))).toMatchObject({
+  expect(await fetchProblem("/increment", increment(`${nested(1_000)}?`))).toMatchObject({
     status: 400,
     code: "request.invalid",
     detail: "body: nested too deep, expected at most 1000 levels",
@@ -93,28 +99,28 @@ test("a body may have 1000 levels, and a deeper one is refused before it is pars
 
 test("brackets inside strings do not count as levels", async () => {
   const text = JSON.stringify(`\\"${"[".repeat(2_000)}`);
-  const problem = await problemOf("/increment", increment(`{"by": ${text}}`));
+  const problem = await fetchProblem("/increment", increment(`{"by": ${text}}`));
   expect(problem).toMatchObject({ detail: expect.stringContaining(byExpected) });
 });
 
 test.each(["{", '{"by": }', "by=1", "\u0000"])(
   "the body %j is refused as not JSON",
   async (body) => {
-    const problem = await problemOf("/increment", increment(body));
+    const problem = await fetchProblem("/increment", increment(body));
     expect(problem).toMatchObject({ status: 400, code: "request.notJson" });
     expect(problem.detail).toMatch(/^the body: expected JSON: /);
   },
 );
 
 test("a body that is not UTF-8 is refused", async () => {
-  const problem = await problemOf("/increment", increment(Uint8Array.of(0x22, 0xff, 0x22)));
+  const problem = await fetchProblem("/increment", increment(Uint8Array.of(0x22, 0xff, 0x22)));
   expect(problem).toMatchObject({ status: 400, detail: "the body: expected UTF-8" });
 });
 
 test("a request from another site's page is refused, whatever its content type", async () => {
   const detail = `Origin: expected none, this node's endpoint or one of CORS_ORIGINS, got "${page.origin}"`;
   for (const headers of [page, { ...page, ...json }, { ...page, "content-type": "text/plain" }]) {
-    const problem = await problemOf("/increment", increment('{"by": 1}', headers));
+    const problem = await fetchProblem("/increment", increment('{"by": 1}', headers));
     expect(problem).toMatchObject({ status: 403, code: "request.origin", detail });
   }
 });
@@ -130,7 +136,7 @@ test("a request without an Origin may have any content type, as with `curl -d`",
 
 test("a compressed body is refused with 415 and the accepted encodings", async () => {
   const init = increment(gzipSync('{"by": 1}'), { ...json, "content-encoding": "gzip" });
-  const problem = await problemOf("/increment", init);
+  const problem = await fetchProblem("/increment", init);
   expect(problem).toMatchObject({ status: 415, code: "request.contentEncoding" });
   expect(problem.detail).toBe('the body\'s Content-Encoding: expected none, got "gzip"');
   expect(problem.headers.get("accept-encoding")).toBe("identity");
@@ -141,7 +147,7 @@ test.each([
   ["found", {}],
 ])("a body larger than a command may be, as %s, is refused", async (_case, headers) => {
   const init = increment(" ".repeat(commandBytesMax + 1), { ...json, ...headers });
-  const problem = await problemOf("/increment", init);
+  const problem = await fetchProblem("/increment", init);
   expect(problem).toMatchObject({ status: 413, code: "request.tooLarge" });
   expect(problem.headers.get("connection")).toBe("close");
 });
@@ -154,7 +160,7 @@ test("a body as large as a command may be is read", async () => {
 
 test.each(["", "k".repeat(256), "caf\u00e9", "a\tb"])("the key %j is refused", async (key) => {
   const headers = { "idempotency-key": key };
-  const problem = await problemOf("/increment", { method: "POST", headers });
+  const problem = await fetchProblem("/increment", { method: "POST", headers });
   expect(problem).toMatchObject({ status: 400, code: "request.invalid" });
   expect(problem.detail).toMatch(/^Idempotency-Key: expected 1 to 255 characters of printable/);
 });
@@ -184,15 +190,15 @@ test.each([
   ["/attestation?nonce=0xab", "expected hex of 0 to 32 bytes"],
   [`/attestation?nonce=${"0".repeat(66)}`, "expected hex of 0 to 32 bytes"],
 ])("GET %s is refused with what was expected", async (path, detail) => {
-  const parts = fixture();
-  const problem = await problemOf(path, {}, parts);
+  const appOptions = fixture();
+  const problem = await fetchProblem(path, {}, appOptions);
   expect(problem).toMatchObject({ status: 400, code: "request.invalid", outcome: "definite" });
   expect(problem.detail).toContain(detail);
-  expect(parts.asked).toEqual([]);
+  expect(appOptions.asked).toEqual([]);
 });
 
 test("the forward parameter must be true or false", async () => {
-  const problem = await problemOf("/increment?forward=no", { method: "POST" });
+  const problem = await fetchProblem("/increment?forward=no", { method: "POST" });
   expect(problem.detail).toBe('query parameter forward: expected true or false, got "no"');
 });
 
@@ -205,7 +211,7 @@ test.each([
 ])(
   "%s %s is not allowed, and the response lists the allowed methods",
   async (method, path, allow) => {
-    const problem = await problemOf(path, { method });
+    const problem = await fetchProblem(path, { method });
     expect(problem).toMatchObject({ status: 405, code: "request.methodNotAllowed" });
     expect(problem.headers.get("allow")).toBe(allow);
   },
@@ -214,7 +220,7 @@ test.each([
 test.each(["/incr/ement", "/Increment", "/receipts", "/receipts/7/path", "/status.json"])(
   "the path %s is unknown",
   async (path) => {
-    const problem = await problemOf(path, { method: "POST" });
+    const problem = await fetchProblem(path, { method: "POST" });
     expect(problem).toMatchObject({ status: 404, code: "request.unknownPath" });
   },
 );
@@ -234,11 +240,11 @@ const faults: readonly [CallFault, number, "definite" | "indefinite"][] = [
 
 // Clients: "definite (it did not and will not happen: 4xx, 503 with Retry-After) or indefinite".
 test.each(faults)("the fault %j has its status and its outcome", async (fault, code, outcome) => {
-  const parts = fixture(failing(fault));
-  const problem = await problemOf("/increment", { method: "POST" }, parts);
+  const appOptions = fixture(failing(fault));
+  const problem = await fetchProblem("/increment", { method: "POST" }, appOptions);
   expect(problem).toMatchObject({ status: code, code: fault.code, outcome });
   expect(problem.headers.has("retry-after")).toBe(code === 503);
-  expect(parts.logged).toEqual([]);
+  expect(appOptions.logged).toEqual([]);
 });
 
 const receiptFaults: readonly [ReceiptFault, number, object, string | null][] = [
@@ -249,9 +255,9 @@ const receiptFaults: readonly [ReceiptFault, number, object, string | null][] = 
 test.each(receiptFaults)(
   "the fault %j says which receipts are available",
   async (fault, ...expected) => {
-    const [status, places, retryAfter] = expected;
-    const problem = await problemOf("/receipts/7", {}, fixture(failing(fault)));
-    expect(problem).toMatchObject({ ...fault, status, outcome: "definite", ...places });
+    const [status, indexes, retryAfter] = expected;
+    const problem = await fetchProblem("/receipts/7", {}, fixture(failing(fault)));
+    expect(problem).toMatchObject({ ...fault, status, outcome: "definite", ...indexes });
     expect(problem.headers.get("retry-after")).toBe(retryAfter);
   },
 );
@@ -265,7 +271,7 @@ test("every 503 is definite and every 504 is not", () => {
 
 test("a problem's detail includes the fault's data", async () => {
   const detail = async (fault: CallFault) =>
-    (await problemOf("/increment", { method: "POST" }, fixture(failing(fault)))).detail;
+    (await fetchProblem("/increment", { method: "POST" }, fixture(failing(fault)))).detail;
   expect(await detail({ code: "command.refused", reason: "the counter is full" })).toBe(
     "the counter is full",
   );
@@ -278,13 +284,13 @@ test("a problem's detail includes the fault's data", async () => {
 
 test("an overloaded node says for how many whole seconds to wait", async () => {
   const busy = fixture(failing({ code: "overloaded", retryAfterMs: 2_500 }));
-  const problem = await problemOf("/increment", { method: "POST" }, busy);
+  const problem = await fetchProblem("/increment", { method: "POST" }, busy);
   expect(problem.headers.get("retry-after")).toBe("3");
 });
 
 test("a follower names the leader in the body and in Location", async () => {
-  const parts = fixture(failing({ code: "leader.elsewhere", leaderUrl }));
-  const problem = await problemOf("/increment?forward=false", { method: "POST" }, parts);
+  const appOptions = fixture(failing({ code: "leader.elsewhere", leaderUrl }));
+  const problem = await fetchProblem("/increment?forward=false", { method: "POST" }, appOptions);
   expect(problem.leader).toBe(leaderUrl);
   expect(problem.headers.get("location")).toBe(`${leaderUrl}/increment?forward=false`);
 });
@@ -292,8 +298,8 @@ test("a follower names the leader in the body and in Location", async () => {
 test.each(["", "javascript:alert(1)", "http://a\r\nset-cookie: b", "not a URL"])(
   "the endpoint %j from the contract is not passed on as it is",
   async (endpoint) => {
-    const parts = fixture(failing({ code: "leader.elsewhere", leaderUrl: endpoint }));
-    const problem = await problemOf("/increment?forward=false", { method: "POST" }, parts);
+    const appOptions = fixture(failing({ code: "leader.elsewhere", leaderUrl: endpoint }));
+    const problem = await fetchProblem("/increment?forward=false", { method: "POST" }, appOptions);
     expect(problem.status).toBe(421);
     expect(problem.headers.get("location") ?? "http://").toMatch(/^http:\/\/[\w./:?=-]*$/);
     expect(problem.headers.has("set-cookie")).toBe(false);
@@ -301,9 +307,9 @@ test.each(["", "javascript:alert(1)", "http://a\r\nset-cookie: b", "not a URL"])
 );
 
 test("a bug returns an indefinite 500 without its message, and is logged", async () => {
-  const parts = fixture({ query: () => Promise.reject(new TypeError("secret detail")) });
-  const problem = await problemOf("/counter", {}, parts);
+  const appOptions = fixture({ query: () => Promise.reject(new TypeError("secret detail")) });
+  const problem = await fetchProblem("/counter", {}, appOptions);
   expect(problem).toMatchObject({ status: 500, code: "node.failed", outcome: "indefinite" });
   expect(JSON.stringify(problem)).not.toContain("secret detail");
-  expect(parts.logged).toEqual(["a request failed unexpectedly: TypeError: secret detail"]);
+  expect(appOptions.logged).toEqual(["a request failed unexpectedly: TypeError: secret detail"]);
 });

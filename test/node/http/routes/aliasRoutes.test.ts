@@ -4,7 +4,7 @@ import { signCall, signerAddress } from "../../../../node/src/services/signed.ts
 import { loneCluster, loneStore } from "../../../support/loneStore.ts";
 import { failing, fixture, leaderUrl } from "../fixture.ts";
 
-async function ask(path: string, body?: object) {
+async function sendRequest(path: string, body?: object) {
   const headers = { "content-type": "application/json" };
   const init = body && { method: "POST", headers, body: JSON.stringify(body) };
   const response = await createApp(fixture()).request(path, init);
@@ -15,16 +15,16 @@ test.each([{ toString: 1 }, { toString: null }, [1, { valueOf: 1 }]])(
   "an alias refuses a non-string parameter as its target route does: %j",
   async (limit) => {
     const query = new URLSearchParams({ limit: JSON.stringify(limit) });
-    const meant = await ask(`/api/v1/jobs?${query}`);
-    expect(meant).toMatchObject({ status: 400, body: { code: "request.invalid" } });
-    expect(await ask("/api/jobs/query", { limit })).toEqual(meant);
+    const targetResponse = await sendRequest(`/api/v1/jobs?${query}`);
+    expect(targetResponse).toMatchObject({ status: 400, body: { code: "request.invalid" } });
+    expect(await sendRequest("/api/jobs/query", { limit })).toEqual(targetResponse);
   },
 );
 
 test.each([".", ".."])(
   "a parameter cannot redirect an alias to another route: %s",
   async (address) => {
-    const { status, body } = await ask(`/api/tokenomics/balance?address=${address}`);
+    const { status, body } = await sendRequest(`/api/tokenomics/balance?address=${address}`);
     expect({ status, body }).toMatchObject({
       status: 400,
       body: { detail: `address: expected one, got "${address}"` },
@@ -39,7 +39,7 @@ const register = "POST /api/v1/workers/register";
 
 test("a call that is signed for an alias is accepted as its signer's", async () => {
   const signed = signCall(key, loneCluster, { route: `POST ${devices}`, body: device });
-  expect(await ask(devices, signed)).toMatchObject({
+  expect(await sendRequest(devices, signed)).toMatchObject({
     status: 200,
     body: { address: signerAddress(key), whenIdle: true, capabilities: { memoryMb: 64 } },
   });
@@ -76,16 +76,16 @@ test("a signature for one route is invalid for an equivalent or broader route", 
     [devices, { ...other, whenIdle: undefined }],
   ] as const) {
     const detail = expect.stringContaining(`signature of "POST ${path}" with the body as it was`);
-    expect(await ask(path, sent)).toMatchObject({
+    expect(await sendRequest(path, sent)).toMatchObject({
       status: 401,
       body: { code: "signature.wrong", detail },
     });
   }
-  expect(await ask(devices, other)).toMatchObject({ status: 200 });
+  expect(await sendRequest(devices, other)).toMatchObject({ status: 200 });
 });
 
 test("a field that is sent under two names is refused, and so is an unknown status", async () => {
-  expect(await ask("/api/nodes/query", { min_vram: 8, minVram: 9 })).toMatchObject({
+  expect(await sendRequest("/api/nodes/query", { min_vram: 8, minVram: 9 })).toMatchObject({
     status: 400,
     body: { detail: "min_vram and minVram are the same: expected one of them" },
   });
@@ -99,9 +99,12 @@ test("a field that is sent under two names is refused, and so is an unknown stat
 });
 
 test("a body that becomes a URL's query is limited to the size of a query", async () => {
-  expect(await ask("/api/jobs/query", { status: "€".repeat(6_000) })).toMatchObject({
+  expect(await sendRequest("/api/jobs/query", { status: "€".repeat(6_000) })).toMatchObject({
     status: 413,
     body: { detail: "the body: expected at most 16384 bytes" },
   });
-  expect(await ask("/api/jobs/query", { limit: 5 })).toMatchObject({ status: 200, body: [] });
+  expect(await sendRequest("/api/jobs/query", { limit: 5 })).toMatchObject({
+    status: 200,
+    body: [],
+  });
 });

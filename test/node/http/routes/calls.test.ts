@@ -12,7 +12,12 @@ import { failing, fixture, leaderUrl } from "../fixture.ts";
 
 const on = { on: true, percent: 100, version: 1 };
 
-async function ask(app: ReturnType<typeof createApp>, call: string, body?: object, key?: string) {
+async function sendRequest(
+  app: ReturnType<typeof createApp>,
+  call: string,
+  body?: object,
+  key?: string,
+) {
   const [method = "", path = ""] = call.split(" ", 2);
   const headers = { "content-type": "application/json", ...(key && { "idempotency-key": key }) };
   const init = { method, headers, ...(body && { body: JSON.stringify(body) }) };
@@ -27,17 +32,19 @@ test.each([
   ["%2541", "%41"],
   ["%C3%BC%20%F0%9F%98%80", "ü 😀"],
   ["a%3Fb%23c%5Cd+", "a?b#c\\d+"],
-])("the parameter %s in a path means %j", async (written, meant) => {
+])("the parameter %s in a path means %j", async (encoded, decoded) => {
   const app = createApp(fixture());
-  expect(await ask(app, `PUT /flags/${written}`, { on: true })).toMatchObject({ status: 200 });
-  expect((await ask(app, "GET /flags")).body).toEqual({ [meant]: on });
-  expect((await ask(app, `GET /flags/${written}/`)).body).toEqual(on);
+  expect(await sendRequest(app, `PUT /flags/${encoded}`, { on: true })).toMatchObject({
+    status: 200,
+  });
+  expect((await sendRequest(app, "GET /flags")).body).toEqual({ [decoded]: on });
+  expect((await sendRequest(app, `GET /flags/${encoded}/`)).body).toEqual(on);
 });
 
 test.each(["%ff", "%C3", "100%"])(
   "the parameter %s is refused because it is not UTF-8",
   async (name) => {
-    const { status, body } = await ask(createApp(fixture()), `GET /flags/${name}`);
+    const { status, body } = await sendRequest(createApp(fixture()), `GET /flags/${name}`);
     expect({ status, ...body }).toMatchObject({ status: 400, code: "request.invalid" });
     expect(body.detail).toBe(`the path: expected UTF-8, percent-encoded, got "/flags/${name}"`);
   },
@@ -45,7 +52,7 @@ test.each(["%ff", "%C3", "100%"])(
 
 test("a service's refusal is a problem document with CORS headers", async () => {
   const app = createApp(fixture());
-  const { headers, body } = await ask(app, "GET /flags/a");
+  const { headers, body } = await sendRequest(app, "GET /flags/a");
   expect(headers.get("content-type")).toBe("application/problem+json");
   expect(headers.get("access-control-allow-origin")).toBe("*");
   expect(body).toEqual({
@@ -57,26 +64,26 @@ test("a service's refusal is a problem document with CORS headers", async () => 
     outcome: "definite",
     name: "a",
   });
-  await ask(app, "PUT /flags/a", { on: true });
-  const changed = await ask(app, "PUT /flags/a", { on: false, version: 0 });
+  await sendRequest(app, "PUT /flags/a", { on: true });
+  const changed = await sendRequest(app, "PUT /flags/a", { on: false, version: 0 });
   expect(changed.body).toMatchObject({ status: 409, code: "flag.changed", version: 1 });
   expect(changed.headers.get("content-type")).toBe("application/problem+json");
 });
 
 test("a command without a result returns 204", async () => {
   const app = createApp(fixture());
-  await ask(app, "PUT /flags/a", { on: true });
-  const { status, headers, body } = await ask(app, "DELETE /flags/a");
+  await sendRequest(app, "PUT /flags/a", { on: true });
+  const { status, headers, body } = await sendRequest(app, "DELETE /flags/a");
   expect([status, headers.get("content-length"), body]).toEqual([204, null, ""]);
 });
 
 test("an idempotency key repeats the first response, even a refusal, and is valid for one command", async () => {
   const app = createApp(fixture());
-  const first = await ask(app, "DELETE /flags/a", undefined, "k");
+  const first = await sendRequest(app, "DELETE /flags/a", undefined, "k");
   expect(first.status).toBe(404);
-  await ask(app, "PUT /flags/a", { on: true });
-  expect((await ask(app, "DELETE /flags/a", undefined, "k")).body).toEqual(first.body);
-  expect((await ask(app, "DELETE /flags/b", undefined, "k")).body).toMatchObject({
+  await sendRequest(app, "PUT /flags/a", { on: true });
+  expect((await sendRequest(app, "DELETE /flags/a", undefined, "k")).body).toEqual(first.body);
+  expect((await sendRequest(app, "DELETE /flags/b", undefined, "k")).body).toMatchObject({
     status: 422,
     code: "idempotency.mismatch",
   });
@@ -84,35 +91,39 @@ test("an idempotency key repeats the first response, even a refusal, and is vali
 
 test("HEAD responds like GET, without the body", async () => {
   const app = createApp(fixture());
-  const { status, headers, body } = await ask(app, "HEAD /flags");
+  const { status, headers, body } = await sendRequest(app, "HEAD /flags");
   expect([status, headers.get("content-length"), body]).toEqual([200, "2", ""]);
-  expect((await ask(app, "HEAD /flags/a")).status).toBe(404);
-  expect((await ask(app, "HEAD /increment")).status).toBe(405);
+  expect((await sendRequest(app, "HEAD /flags/a")).status).toBe(404);
+  expect((await sendRequest(app, "HEAD /increment")).status).toBe(405);
 });
 
 test("an anonymous caller gets 401, and a denied user is told which permission is missing", async () => {
   const app = createApp(fixture({ store: loneStore({ rootPassword: "its hash" }) }));
   for (const call of ["GET /flags", "DELETE /flags/a"]) {
-    expect((await ask(app, call)).body).toMatchObject({
+    expect((await sendRequest(app, call)).body).toMatchObject({
       status: 401,
       code: "request.unauthorized",
     });
   }
   const reason = "permission denied";
   const denied = new CallError({ code: "command.denied", reason }, reason);
-  const tell = (route: string) => {
+  const denyRoute = (route: string) => {
     const call = flags.calls.find((each) => each.route === route) ?? expect.fail();
     return () => addMissingPermission({ definition: flags, call })(denied);
   };
-  const takes = (what: string) => `${reason}: ${what} "dstack-cluster/flags"`;
-  expect(tell("GET /flags")).toThrow(takes("GET /flags takes the permission to read"));
-  expect(tell("PUT /flags/:name")).toThrow(takes("PUT /flags/:name takes the permission to write"));
+  const expectedMessage = (what: string) => `${reason}: ${what} "dstack-cluster/flags"`;
+  expect(denyRoute("GET /flags")).toThrow(
+    expectedMessage("GET /flags takes the permission to read"),
+  );
+  expect(denyRoute("PUT /flags/:name")).toThrow(
+    expectedMessage("PUT /flags/:name takes the permission to write"),
+  );
 });
 
 test("a redirect to the leader keeps the path and the query", async () => {
   const elsewhere = createApp(fixture(failing({ code: "leader.elsewhere", leaderUrl })));
   const path = "/flags/a%2Fb%5C%25?forward=false";
-  const { status, headers } = await ask(elsewhere, `PUT /${path}`, { on: true });
+  const { status, headers } = await sendRequest(elsewhere, `PUT /${path}`, { on: true });
   expect([status, headers.get("location")]).toEqual([421, leaderUrl + path]);
 });
 
@@ -125,12 +136,12 @@ test("a service's query parameters are validated by its schema", async () => {
   );
   texts.command("POST /texts", { body: z.json() }, ({ body }) => body);
   const app = createApp({ ...fixture(), services: [texts] });
-  expect((await ask(app, "GET /texts?most=7")).body).toEqual({ most: 7 });
-  expect((await ask(app, "GET /texts?most=a")).body).toMatchObject({
+  expect((await sendRequest(app, "GET /texts?most=7")).body).toEqual({ most: 7 });
+  expect((await sendRequest(app, "GET /texts?most=a")).body).toMatchObject({
     status: 400,
     detail: 'query.most: expected a number up to 9, got "a"',
   });
-  expect((await ask(app, "GET /texts?least=1")).body).toMatchObject({
+  expect((await sendRequest(app, "GET /texts?least=1")).body).toMatchObject({
     status: 400,
     detail: 'unknown query parameter "least": expected most or consistency',
   });
@@ -143,37 +154,37 @@ test("a query with a body proposes no command", async () => {
     ({ body, chain }) => ({ sum: body.reduce((sum, one) => sum + one, 0), on: chain.chainId }),
   );
   const chain = { chainId: 7, contract: leaderUrl, confirmations: 1 };
-  const parts = fixture({ at: () => ({ chain }) as ReturnType<NodeApi["at"]> });
-  const app = createApp({ ...parts, services: [sums] });
-  expect(await ask(app, "POST /sum?consistency=local", [1, 2], "k")).toMatchObject({
+  const appOptions = fixture({ at: () => ({ chain }) as ReturnType<NodeApi["at"]> });
+  const app = createApp({ ...appOptions, services: [sums] });
+  expect(await sendRequest(app, "POST /sum?consistency=local", [1, 2], "k")).toMatchObject({
     status: 200,
     body: { sum: 3, on: 7 },
   });
-  expect((await ask(app, "POST /sum", ["a"])).body).toMatchObject({
+  expect((await sendRequest(app, "POST /sum", ["a"])).body).toMatchObject({
     status: 400,
     code: "request.invalid",
   });
-  expect(parts.asked).toEqual([["query", "local"]]);
+  expect(appOptions.asked).toEqual([["query", "local"]]);
 });
 
 test("a body that is nested too deeply is refused", async () => {
   const anything = service("anything", {});
   anything.command("POST /json", { body: z.json() }, () => 1);
   anything.command("POST /unknown", { body: z.unknown() }, () => 1);
-  const parts = fixture();
-  const app = createApp({ ...parts, services: [anything] });
+  const appOptions = fixture();
+  const app = createApp({ ...appOptions, services: [anything] });
   const body = "[".repeat(20_000) + "]".repeat(20_000);
   for (const path of ["/json", "/unknown"]) {
     const response = await app.request(path, { method: "POST", body });
     const detail = "body: nested too deep, expected at most 1000 levels";
     expect(await response.json()).toMatchObject({ status: 400, code: "request.invalid", detail });
   }
-  expect(parts.asked).toEqual([]);
+  expect(appOptions.asked).toEqual([]);
 });
 
 test("a long body from a caller without permission is refused before it is parsed", async () => {
-  const parts = fixture({ store: loneStore({ rootPassword: "its hash" }) });
-  const app = createApp(parts);
+  const appOptions = fixture({ store: loneStore({ rootPassword: "its hash" }) });
+  const app = createApp(appOptions);
   for (const [length, status] of [
     [100, 400],
     [100_000, 401],
@@ -194,17 +205,17 @@ test("other requests proceed while a query runs in steps, and the query sees one
     });
   const store = loneStore({}, [rows]);
   const app = createApp({ ...fixture({ store }), services: [rows] });
-  const counting = ask(app, "GET /rows/count");
-  expect((await ask(app, "POST /rows")).status).toBe(204);
+  const counting = sendRequest(app, "GET /rows/count");
+  expect((await sendRequest(app, "POST /rows")).status).toBe(204);
   isWritten = true;
   expect((await counting).body).toEqual([0, 0]);
-  expect((await ask(app, "GET /rows/count")).body).toEqual([1, 1]);
+  expect((await sendRequest(app, "GET /rows/count")).body).toEqual([1, 1]);
 });
 
 test("a large table is read in steps", async () => {
   const store = loneStore();
   const app = createApp(fixture({ store }));
-  for (let at = 0; at < 200; at += 1) await ask(app, `PUT /flags/f${at}`, { on: true });
+  for (let at = 0; at < 200; at += 1) await sendRequest(app, `PUT /flags/f${at}`, { on: true });
   const call = flags.calls.find(({ route }) => route === "GET /flags") ?? expect.fail();
   const steps = await store.read("local", (state, at, lookup) => {
     const seen = { term: 1, index: 1, consistency: "local", ageMs: 0 } as const;
@@ -213,7 +224,7 @@ test("a large table is read in steps", async () => {
     return [...tableSteps(flags, call, { params: {}, query: null, caller: null }, local)].length;
   });
   expect(steps).toBeGreaterThan(3);
-  expect(Object.keys((await ask(app, "GET /flags")).body)).toHaveLength(200);
+  expect(Object.keys((await sendRequest(app, "GET /flags")).body)).toHaveLength(200);
 });
 
 test("a stream needs its table's permission, and HEAD starts no stream", async () => {
@@ -221,8 +232,8 @@ test("a stream needs its table's permission, and HEAD starts no stream", async (
   const closed = createApp(fixture({ store: loneStore({ rootPassword: "its hash" }) }));
   const denied = await closed.request("/flags", { headers });
   expect(await denied.json()).toMatchObject({ status: 401, code: "request.unauthorized" });
-  const told = await createApp(fixture()).request("/flags", { method: "HEAD", headers });
-  expect(told.headers.get("content-type")).toBe("application/json");
+  const headResponse = await createApp(fixture()).request("/flags", { method: "HEAD", headers });
+  expect(headResponse.headers.get("content-type")).toBe("application/json");
 });
 
 test("a stream ends instead of sending a heartbeat once its member is unhealthy", async () => {
@@ -246,14 +257,14 @@ test("a query that throws fails definitely, so clients do not retry it", async (
       throw new Proxy({}, { getPrototypeOf: () => expect.fail() });
     })
     .query("GET /slips/bigint", () => 1n);
-  const parts = fixture();
-  const app = createApp({ ...parts, services: [slips] });
+  const appOptions = fixture();
+  const app = createApp({ ...appOptions, services: [slips] });
   for (const path of ["", "/odd", "/bigint"]) {
-    const answer = { status: 500, code: "command.failed", outcome: "definite" };
-    expect((await ask(app, `GET /slips${path}`)).body).toMatchObject(answer);
+    const expected = { status: 500, code: "command.failed", outcome: "definite" };
+    expect((await sendRequest(app, `GET /slips${path}`)).body).toMatchObject(expected);
   }
-  expect((await ask(app, "GET /slips")).body).toMatchObject({ detail: "slips: a slip" });
-  expect(parts.logged).toHaveLength(4);
+  expect((await sendRequest(app, "GET /slips")).body).toMatchObject({ detail: "slips: a slip" });
+  expect(appOptions.logged).toHaveLength(4);
 });
 
 test("a schema or a query that never ends fails only that request, with 500", async () => {

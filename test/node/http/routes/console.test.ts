@@ -11,12 +11,12 @@ import type { LiveReport } from "../../../../node/src/runtime/nodeApi.ts";
 const folder = join(import.meta.dirname, "../../../../node/src/console");
 const names = globSync("*", { cwd: folder });
 
-const pageFor = (...endpoints: readonly string[]) => {
+const renderPage = (...endpoints: readonly string[]) => {
   const members = endpoints.map((endpoint) => ({ endpoint }));
   return consolePageResponse({ live: () => ({ members }) as unknown as LiveReport });
 };
-const reached = (answer: ReturnType<typeof pageFor>) =>
-  /connect-src ([^;]*)/.exec(answer.headers["content-security-policy"] ?? "")?.[1];
+const connectSources = (response: ReturnType<typeof renderPage>) =>
+  /connect-src ([^;]*)/.exec(response.headers["content-security-policy"] ?? "")?.[1];
 
 test("browsers get the page, and programs the list", () => {
   expect(wantsPage("text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8")).toBe(true);
@@ -26,11 +26,11 @@ test("browsers get the page, and programs the list", () => {
 });
 
 test("the page may connect to the members' origins only, whatever their endpoints contain", () => {
-  expect(reached(pageFor("https://a.example/x", "http://b.example:81"))).toBe(
+  expect(connectSources(renderPage("https://a.example/x", "http://b.example:81"))).toBe(
     "'self' https://a.example wss://a.example http://b.example:81 ws://b.example:81",
   );
   const hostile = ["javascript:alert(1)", "https://c.example; script-src *", "no url", "data:,x"];
-  expect(reached(pageFor(...hostile))).toBe("'self'");
+  expect(connectSources(renderPage(...hostile))).toBe("'self'");
 });
 
 test("every file of the console is served, and loads only other files of the console", () => {

@@ -20,10 +20,10 @@ import { listenLocally } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";
 const neverMs = 3_600_000;
-const ending: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 
 afterEach(async () => {
-  for (const end of ending.splice(0).reverse()) await end();
+  for (const end of cleanups.splice(0).reverse()) await end();
 });
 
 /** The service of a node that has just started. */
@@ -42,9 +42,9 @@ function newService() {
   });
 }
 
-async function serve(given: Partial<LiveLimits>, live = newService().live) {
+async function serve(overrides: Partial<LiveLimits>, live = newService().live) {
   const { count, counted } = recordingCount();
-  const limits = { streamsMax: 8, missedMax: 3, everyMs: neverMs, pollIntervalMs: 5, ...given };
+  const limits = { streamsMax: 8, missedMax: 3, everyMs: neverMs, pollIntervalMs: 5, ...overrides };
   const stream = serveLive({ live }, count, limits);
   const server = createServer({ shouldUpgradeCallback: isLiveStreamRequest });
   server.on("upgrade", stream.accept);
@@ -54,32 +54,35 @@ async function serve(given: Partial<LiveLimits>, live = newService().live) {
 
 function connect(port: number): WebSocket {
   const socket = new WebSocket(`ws://${host}:${port}${livePath}`);
-  ending.push(() => socket.terminate());
+  cleanups.push(() => socket.terminate());
   return socket;
 }
 
-async function next(socket: WebSocket): Promise<LiveReport> {
+async function nextReport(socket: WebSocket): Promise<LiveReport> {
   const [data] = await once(socket, "message");
   return JSON.parse(String(data)) as LiveReport;
 }
 
 test("the first document is sent at once, and the next as soon as the leader changes", async () => {
-  const calm = newService().live();
+  const baseReport = newService().live();
   let term = 1;
-  const { open } = await serve({}, () => ({ ...calm, status: { ...calm.status, term } }));
+  const { open } = await serve({}, () => ({
+    ...baseReport,
+    status: { ...baseReport.status, term },
+  }));
   const socket = open();
-  expect((await next(socket)).status.term).toBe(1);
+  expect((await nextReport(socket)).status.term).toBe(1);
   term = 2;
-  expect((await next(socket)).status.term).toBe(2);
+  expect((await nextReport(socket)).status.term).toBe(2);
 });
 
 test("a client that reads nothing loses its stream", async () => {
-  const calm = newService().live();
+  const baseReport = newService().live();
   const version = "0".repeat(4 * 1_024 * 1_024);
-  const node = { ...calm.status.node, version };
+  const startNode = { ...baseReport.status.node, version };
   const { open, counted } = await serve({ everyMs: 5 }, () => ({
-    ...calm,
-    status: { ...calm.status, node },
+    ...baseReport,
+    status: { ...baseReport.status, node: startNode },
   }));
   const socket = open();
   await once(socket, "open");
@@ -92,7 +95,7 @@ test("the network with the most streams loses its oldest one when there are too 
   const { open, counted } = await serve({ streamsMax: 2 });
   const sockets = [open()];
   for (const opened of sockets) {
-    await next(opened);
+    await nextReport(opened);
     if (sockets.length < 3) sockets.push(open());
   }
   const [oldest] = sockets;
@@ -104,15 +107,15 @@ test("the network with the most streams loses its oldest one when there are too 
 test("a client that sends a message is disconnected", async () => {
   const { open } = await serve({});
   const socket = open();
-  await next(socket);
+  await nextReport(socket);
   socket.send("more than nothing");
   expect(await once(socket, "close")).toEqual([1009, expect.anything()]);
 });
 
-async function node(options: Partial<HttpOptions> = {}) {
+async function startNode(options: Partial<HttpOptions> = {}) {
   const { log } = recordingLog();
   const { count, counted } = recordingCount();
-  const parts = {
+  const appOptions = {
     services: [],
     callContract: async () => null,
     certifyClient,
@@ -121,40 +124,40 @@ async function node(options: Partial<HttpOptions> = {}) {
     observe: () => undefined,
   };
   const fixed = { host, port: 0, tls: null, drainMs: 2_000 };
-  const server = await startHttp({ service: newService(), ...parts, ...fixed, ...options });
-  ending.push(() => server.close());
+  const server = await startHttp({ service: newService(), ...appOptions, ...fixed, ...options });
+  cleanups.push(() => server.close());
   return { server, counted };
 }
 
 test("a stopping node closes all streams with code 1001", async () => {
-  const { server } = await node();
+  const { server } = await startNode();
   const socket = connect(server.port);
-  await next(socket);
+  await nextReport(socket);
   const [[code]] = await Promise.all([once(socket, "close"), server.close()]);
   expect(code).toBe(1001);
 });
 
 test("a stream is not closed with the idle connections", async () => {
   const limits = { ...httpLimits, connectionsMax: 2, firstRequestMs: 0 };
-  const { server, counted } = await node({ limits });
+  const { server, counted } = await startNode({ limits });
   const socket = connect(server.port);
-  await next(socket);
+  await nextReport(socket);
   for (const _ of ["takes the last place", "finds none"]) {
     const idle = connectPlain(server.port, host).on("error", () => undefined);
-    ending.push(() => idle.destroy());
+    cleanups.push(() => idle.destroy());
     await once(idle, "connect");
   }
   const madeRoom = ["http_connections_dropped_total", { reason: "idle" }];
   await expect.poll(() => counted).toContainEqual(madeRoom);
-  await next(socket);
+  await nextReport(socket);
   expect(socket.readyState).toBe(WebSocket.OPEN);
 });
 
 test("streams count towards their caller's rate limit", async () => {
-  const { server, counted } = await node({ rateLimit: 0 });
+  const { server, counted } = await startNode({ rateLimit: 0 });
   const headers = { upgrade: "websocket", connection: "upgrade" };
-  const asked = request({ host, port: server.port, path: livePath, headers }).end();
-  const [response] = await once(asked, "response");
+  const httpRequest = request({ host, port: server.port, path: livePath, headers }).end();
+  const [response] = await once(httpRequest, "response");
   expect([response.statusCode, response.headers["retry-after"]]).toEqual([429, "1"]);
   response.resume();
   // The refusal is counted after it was sent.
@@ -165,10 +168,10 @@ test("streams count towards their caller's rate limit", async () => {
 test.each(["h2c", "websocket"])(
   "a request that offers an upgrade to %s gets an ordinary response",
   async (upgrade) => {
-    const { server } = await node();
+    const { server } = await startNode();
     const headers = { upgrade, connection: "upgrade" };
-    const asked = request({ host, port: server.port, path: "/status", headers }).end();
-    const [response] = await once(asked, "response");
+    const httpRequest = request({ host, port: server.port, path: "/status", headers }).end();
+    const [response] = await once(httpRequest, "response");
     expect(response.statusCode).toBe(200);
     response.resume();
   },

@@ -24,35 +24,33 @@ const trees = service("trees", { trees: table(node) })
     at: new Date(0),
   }));
 
-const parts = { ...fixture(), services: [...services, trees] };
+const appOptions = { ...fixture(), services: [...services, trees] };
 
-async function documentOf(): Promise<Document> {
-  const response = await createApp(parts).request("/openapi.json");
+async function fetchDocument(): Promise<Document> {
+  const response = await createApp(appOptions).request("/openapi.json");
   expect(response.headers.get("content-type")).toBe("application/json");
   return (await response.json()) as Document;
 }
 
 test("the document is valid OpenAPI 3.1", async () => {
   const validator = new Validator();
-  expect(await validator.validate({ ...(await documentOf()) })).toEqual({ valid: true });
+  expect(await validator.validate({ ...(await fetchDocument()) })).toEqual({ valid: true });
   expect(validator.version).toBe("3.1");
 });
 
 test("the document lists exactly the routes that are served", async () => {
-  const { paths } = await documentOf();
-  const described = Object.entries(paths).flatMap(([path, its]) =>
-    Object.keys(its).map((method) => `${method.toUpperCase()} ${path}`),
+  const { paths } = await fetchDocument();
+  const described = Object.entries(paths).flatMap(([path, operations]) =>
+    Object.keys(operations).map((method) => `${method.toUpperCase()} ${path}`),
   );
-  const answering = createApp(parts).routes.filter(({ method }) => method !== "ALL");
-  const routes = answering.map(
-    ({ method, path }) => `${method} ${path.replace(/:(\w+)/g, "{$1}")}`,
-  );
+  const served = createApp(appOptions).routes.filter(({ method }) => method !== "ALL");
+  const routes = served.map(({ method, path }) => `${method} ${path.replace(/:(\w+)/g, "{$1}")}`);
   expect(described.sort()).toEqual(routes.sort());
   expect(described).toContain("PUT /flags/{name}");
 });
 
 test("a command's entry describes its body, its idempotency key and the permission that it needs", async () => {
-  const { paths } = await documentOf();
+  const { paths } = await fetchDocument();
   const put = paths["/flags/{name}"]?.put;
   expect(put).toMatchObject({
     tags: ["flags"],
@@ -68,7 +66,7 @@ test("a command's entry describes its body, its idempotency key and the permissi
 });
 
 test("a query's entry marks its required parameters", async () => {
-  const { paths } = await documentOf();
+  const { paths } = await fetchDocument();
   const parameters = paths["/trees"]?.get?.parameters;
   expect(parameters).toMatchObject([
     { name: "by", in: "query", required: true },
@@ -78,39 +76,39 @@ test("a query's entry marks its required parameters", async () => {
 });
 
 test("an alias's entry has its target's input, under the alias's field names", async () => {
-  const { paths } = await documentOf();
+  const { paths } = await fetchDocument();
   expect(paths["/api/tokenomics/balance"]?.get?.parameters).toMatchObject([
     { name: "address", in: "query", required: true },
     { name: "consistency", in: "query" },
   ]);
-  const bodyOf = (path: string, method: "put" | "post") => {
+  const requestSchema = (path: string, method: "put" | "post") => {
     const { requestBody } = paths[path]?.[method] ?? {};
     return (requestBody as { content: { "application/json": { schema: object } } }).content[
       "application/json"
     ].schema;
   };
-  const asked = bodyOf("/api/nodes/query", "post");
-  expect(asked).toMatchObject({
+  const querySchema = requestSchema("/api/nodes/query", "post");
+  expect(querySchema).toMatchObject({
     properties: { minVram: { description: expect.stringContaining("MB") }, offset: {} },
   });
-  expect(asked).not.toHaveProperty("properties.skip");
-  expect(bodyOf("/api/idle-compute/devices", "post")).toMatchObject({
+  expect(querySchema).not.toHaveProperty("properties.skip");
+  expect(requestSchema("/api/idle-compute/devices", "post")).toMatchObject({
     properties: { whenIdle: { default: true } },
     required: expect.arrayContaining(["by"]),
   });
-  const says = (status: string, field: object) => ({
+  const statusSchema = (status: string, field: object) => ({
     properties: { status: { const: status }, ...field },
   });
-  expect(bodyOf("/api/jobs/{id}/status", "put")).toMatchObject({
+  expect(requestSchema("/api/jobs/{id}/status", "put")).toMatchObject({
     oneOf: expect.arrayContaining([
       expect.objectContaining({ required: expect.arrayContaining(["status", "worker"]) }),
-      expect.objectContaining(says("expired", {})),
+      expect.objectContaining(statusSchema("expired", {})),
     ]),
   });
 });
 
 test("a recursive schema's references are relative to its place in the document", async () => {
-  const document = await documentOf();
+  const document = await fetchDocument();
   const references = [...JSON.stringify(document).matchAll(/"\$ref":"#\/(paths[^"]+)"/g)];
   expect(references.length).toBeGreaterThan(0);
   for (const [, pointer = ""] of references) {

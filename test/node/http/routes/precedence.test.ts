@@ -8,39 +8,44 @@ import { createApp } from "../../../../node/src/http/app.ts";
 import { collectHotCalls, findHotCall } from "../../../../node/src/http/hotPath.ts";
 import { fixture } from "../fixture.ts";
 
-const pathOf = (segments: readonly string[]) => segments.map((each) => `/${each}`).join("");
+const toPath = (segments: readonly string[]) => segments.map((each) => `/${each}`).join("");
 const literals = fc.constantFrom("a", "b");
 const paths = fc.uniqueArray(
-  fc.array(fc.oneof(literals, fc.constant(":x")), { minLength: 1, maxLength: 3 }).map(nameApart),
-  { minLength: 1, maxLength: 8, selector: pathOf },
+  fc
+    .array(fc.oneof(literals, fc.constant(":x")), { minLength: 1, maxLength: 3 })
+    .map(numberParameters),
+  { minLength: 1, maxLength: 8, selector: toPath },
 );
 
-function nameApart(segments: readonly string[]): readonly string[] {
+function numberParameters(segments: readonly string[]): readonly string[] {
   return segments.map((each, at) => (each === ":x" ? `:x${at}` : each));
 }
 
-function declaring(its: readonly (readonly string[])[]): AnyService {
+function serviceWithRoutes(routePaths: readonly (readonly string[])[]): AnyService {
   const any = service("any", {});
-  for (const path of its) any.command(`POST ${pathOf(path)}` as "POST /", () => 1);
+  for (const path of routePaths) any.command(`POST ${toPath(path)}` as "POST /", () => 1);
   return any;
 }
 
 /** The route that the router chose. */
-async function routed(services: readonly AnyService[], path: string): Promise<string | undefined> {
-  const parts = fixture();
-  await createApp({ ...parts, services }).request(path, { method: "POST" });
-  const [, request] = parts.asked[0] ?? [];
+async function findChosenRoute(
+  services: readonly AnyService[],
+  path: string,
+): Promise<string | undefined> {
+  const appOptions = fixture();
+  await createApp({ ...appOptions, services }).request(path, { method: "POST" });
+  const [, request] = appOptions.asked[0] ?? [];
   return request === undefined
     ? undefined
     : JSON.parse((request as { command: string }).command)[1];
 }
 
 test("the router and the fast path choose the same route, whatever the order of declaration", async () => {
-  const sent = fc.array(literals, { minLength: 1, maxLength: 3 }).map(pathOf);
+  const sent = fc.array(literals, { minLength: 1, maxLength: 3 }).map(toPath);
   const property = fc.asyncProperty(paths, sent, async (declared, path) => {
-    const services = [declaring(declared)];
-    const chosen = await routed(services, `${path}/?`);
-    expect(await routed([declaring(declared.toReversed())], path)).toBe(chosen);
+    const services = [serviceWithRoutes(declared)];
+    const chosen = await findChosenRoute(services, `${path}/?`);
+    expect(await findChosenRoute([serviceWithRoutes(declared.toReversed())], path)).toBe(chosen);
     const request = { method: "POST", url: path, headers: { host: "a" } } as IncomingMessage;
     const hot = findHotCall(collectHotCalls(services), request);
     if (hot !== undefined) expect(chosen).toBe(hot.call.route);

@@ -25,11 +25,14 @@ test.each([
 test.each(["/api/v1/workers/stats/overview", "/api/idle-compute/stats"])(
   "%s has snake_case only with the setting",
   async (path) => {
-    const ask = (hasSnakeCase: boolean, method = "GET") =>
+    const sendRequest = (hasSnakeCase: boolean, method = "GET") =>
       createApp({ ...fixture(), services, hasSnakeCase }).request(path, { method });
-    const ours = (await (await ask(false)).json()) as object;
-    expect(ours).not.toHaveProperty("jobs_completed");
-    expect(await (await ask(true)).json()).toMatchObject({ ...ours, jobs_completed: 0 });
-    expect((await ask(true, "HEAD")).status).toBe(200);
+    const camelCaseBody = (await (await sendRequest(false)).json()) as object;
+    expect(camelCaseBody).not.toHaveProperty("jobs_completed");
+    expect(await (await sendRequest(true)).json()).toMatchObject({
+      ...camelCaseBody,
+      jobs_completed: 0,
+    });
+    expect((await sendRequest(true, "HEAD")).status).toBe(200);
   },
 );

@@ -7,12 +7,12 @@ test("the dashboard has each service's figures, or the reason why not", async ()
   const services = await loadBuiltIn(noExternalSystems, ["benchmark"]);
   const app = createApp({ ...fixture(), services, summaries, servicesOff: ["benchmark"] });
   await app.request("/increment", { method: "POST" });
-  const answer = await (await app.request("/api/dashboard/stats")).json();
-  expect(answer).toMatchObject({
+  const body = await (await app.request("/api/dashboard/stats")).json();
+  expect(body).toMatchObject({
     status: { role: "leader" },
     services: { counter: { value: 1 }, deployments: { total: 0 }, benchmark: null },
   });
-  expect((answer as { reasons: object }).reasons).toEqual({
+  expect((body as { reasons: object }).reasons).toEqual({
     calls: expect.any(String),
     benchmark: "it does not run here",
     privacy: "no service here serves anything itself",

@@ -15,19 +15,19 @@ import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 
 const limits = { commandMsMax: 1_000, readMsMax: 500, waitingMax: 3 };
 
-function open() {
+function setUp() {
   const clock = { nowMs: 0 };
   const calls = createCalls(limits, () => clock.nowMs);
   const tickets: Ticket[] = [];
-  const command = () => fateOf(calls.command((ticket) => tickets.push(ticket)));
-  const read = () => fateOf(calls.read((ticket) => tickets.push(ticket)));
+  const command = () => getOutcome(calls.command((ticket) => tickets.push(ticket)));
+  const read = () => getOutcome(calls.read((ticket) => tickets.push(ticket)));
   const place = (firstIndex: number, of: Term) =>
     calls.onAppended({ kind: "appended", tickets: tickets.splice(0), firstIndex, term: of });
   return { clock, calls, tickets, command, read, place };
 }
 
-/** The outcome of a call: its answer, or the code of its fault. */
-function fateOf<T>(call: Promise<T>): Promise<T | string> {
+/** The outcome of a call: its result, or the code of its fault. */
+function getOutcome<T>(call: Promise<T>): Promise<T | string> {
   return call.catch((error: CallError) => error.fault.code);
 }
 
@@ -44,18 +44,18 @@ const applied = (index: number, of: Term): Outcome => ({
 });
 
 test("a command resolves with the outcome of the entry at its index", async () => {
-  const { calls, command, place } = open();
-  const fate = command();
+  const { calls, command, place } = setUp();
+  const outcome = command();
   place(7, term(2));
   calls.onOutcome(committed(7, term(2)), applied(7, term(2)));
-  expect(await fate).toEqual(applied(7, term(2)));
+  expect(await outcome).toEqual(applied(7, term(2)));
 });
 
 test("a command whose caller has gone is dropped unless it is already in the log", async () => {
-  const { calls, tickets, place } = open();
+  const { calls, tickets, place } = setUp();
   const [gone, late] = [new AbortController(), new AbortController()];
-  const first = fateOf(calls.command((ticket) => tickets.push(ticket), gone.signal));
-  const second = fateOf(calls.command((ticket) => tickets.push(ticket), late.signal));
+  const first = getOutcome(calls.command((ticket) => tickets.push(ticket), gone.signal));
+  const second = getOutcome(calls.command((ticket) => tickets.push(ticket), late.signal));
   expect(tickets.map(calls.isAwaited)).toEqual([true, true]);
   gone.abort();
   expect(tickets.map(calls.isAwaited)).toEqual([false, true]);
@@ -68,34 +68,34 @@ test("a command whose caller has gone is dropped unless it is already in the log
 });
 
 test("a command that timed out before it was appended is not executed later", async () => {
-  const { calls, clock, command, tickets } = open();
-  const fate = command();
+  const { calls, clock, command, tickets } = setUp();
+  const outcome = command();
   clock.nowMs = limits.commandMsMax;
   calls.sweep(null);
-  expect(await fate).toBe("commit.timeout");
+  expect(await outcome).toBe("commit.timeout");
   expect(tickets.map(calls.isAwaited)).toEqual([false]);
 });
 
 test("a command whose index went to another term's entry fails as definite", async () => {
-  const { calls, command, place } = open();
-  const fate = command();
+  const { calls, command, place } = setUp();
+  const outcome = command();
   place(7, term(2));
   calls.onOutcome(committed(7, term(3)), applied(7, term(3)));
-  expect(await fate).toBe("leader.unknown");
+  expect(await outcome).toBe("leader.unknown");
 });
 
 test("a command that is appended but never committed has an unknown outcome", async () => {
-  const { calls, clock, command, place } = open();
-  const fate = command();
+  const { calls, clock, command, place } = setUp();
+  const outcome = command();
   place(7, term(2));
   clock.nowMs = 1_000;
   calls.sweep(null);
-  expect(await fate).toBe("commit.timeout");
+  expect(await outcome).toBe("commit.timeout");
 });
 
 const bootKey = "00" as BootKey;
 const member = "0x00" as MemberId;
-const led = (by: Term, isSelf = false) => ({
+const makeLeader = (by: Term, isSelf = false) => ({
   bootKey,
   member,
   term: by,
@@ -104,31 +104,31 @@ const led = (by: Term, isSelf = false) => ({
 });
 
 test("a command in a replaced leader's log fails before its timeout", async () => {
-  const { calls, clock, command, place } = open();
-  const fate = command();
+  const { calls, clock, command, place } = setUp();
+  const outcome = command();
   place(7, term(2));
   clock.nowMs = 500;
-  calls.sweep(led(term(3)));
-  expect(await fate).toBe("leader.lost");
+  calls.sweep(makeLeader(term(3)));
+  expect(await outcome).toBe("leader.lost");
 });
 
 test.each([
   ["nobody is known to lead", 500, null],
-  ["this boot leads on, in a term with other members", 500, led(term(3), true)],
-  ["what is known of another leader is older", 500, led(term(1))],
-  ["the leader may just be handing over", 499, led(term(3))],
+  ["this boot leads on, in a term with other members", 500, makeLeader(term(3), true)],
+  ["what is known of another leader is older", 500, makeLeader(term(1))],
+  ["the leader may just be handing over", 499, makeLeader(term(3))],
 ])("a command in the log waits while %s", async (_, waitedMs, serving) => {
-  const { calls, clock, command, place } = open();
-  const fate = command();
+  const { calls, clock, command, place } = setUp();
+  const outcome = command();
   place(7, term(2));
   clock.nowMs = waitedMs;
   calls.sweep(serving);
   calls.onOutcome(committed(7, term(2)), applied(7, term(2)));
-  expect(await fate).toEqual(applied(7, term(2)));
+  expect(await outcome).toEqual(applied(7, term(2)));
 });
 
 test("commands of an earlier term do not delay those of the next term", async () => {
-  const { calls, command, place } = open();
+  const { calls, command, place } = setUp();
   const old = [command(), command()];
   place(7, term(2));
   expect(calls.uncommitted(term(2))).toBe(2);
@@ -145,7 +145,7 @@ test("commands of an earlier term do not delay those of the next term", async ()
 });
 
 test("a stopping node reports appended commands as unknown, and declines the others", async () => {
-  const { calls, command, place, read } = open();
+  const { calls, command, place, read } = setUp();
   const inLog = command();
   place(7, term(2));
   const waiting = [command(), read()];
@@ -155,15 +155,15 @@ test("a stopping node reports appended commands as unknown, and declines the oth
 });
 
 test("calls beyond the limit are refused at once", async () => {
-  const { command } = open();
+  const { command } = setUp();
   for (const _ of [1, 2, 3]) command().catch(() => undefined);
   expect(await command()).toBe("overloaded");
 });
 
 test("a read waits until its index is applied, or times out", async () => {
-  const { calls, clock } = open();
-  const soon = fateOf(calls.applied(5));
-  const late = fateOf(calls.applied(9));
+  const { calls, clock } = setUp();
+  const soon = getOutcome(calls.applied(5));
+  const late = getOutcome(calls.applied(9));
   calls.onApplied(5);
   expect(await soon).toBeUndefined();
   clock.nowMs = 500;

@@ -16,9 +16,15 @@ import { createReplicated } from "../../../../node/src/runtime/state/replicated.
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
 import { versionAt } from "../../../../node/src/store/keyspace.ts";
-import { raising, storeOptions } from "../../../support/raising.ts";
+import { createIncrementProposer, storeOptions } from "../../../support/raising.ts";
 import { a, b, c } from "../../consensus/boots.ts";
-import { chain, registered, rosterOfBoots, setupOf, viewOf } from "../../consensus/support.ts";
+import {
+  makeEntries,
+  makeRoster,
+  makeSetup,
+  makeView,
+  registered,
+} from "../../consensus/support.ts";
 
 const nowMs = () => 1_000;
 
@@ -34,17 +40,17 @@ function followerOfA(): Replica {
     rejoinAskedMs: 0,
     rollback: null,
   };
-  return { ...registered(b, viewOf(rosterOfBoots([a, b, c]), 1, a), [a, c]), following };
+  return { ...registered(b, makeView(makeRoster([a, b, c]), 1, a), [a, c]), following };
 }
 
 function activeLeader(): Replica {
-  const replica = registered(a, viewOf(rosterOfBoots([a, b, c]), 1, a), [b, c]);
+  const replica = registered(a, makeView(makeRoster([a, b, c]), 1, a), [b, c]);
   const leadership = { ...replica.leadership, stage: "active" } as Replica["leadership"];
   return { ...replica, leadership };
 }
 
 /** Member b, which calls its leader with `request`. */
-function serviceAt(
+function createApi(
   request: Peers["request"],
   forwarded = createForwardedCalls(nowMs),
   replica = followerOfA(),
@@ -86,27 +92,30 @@ const count: Query<object> = ({ data }, at, _lookup, seen) => ({
 const readIndex: PeerResponse = { kind: "read-index", index: 0, term: term(1) };
 
 test("a follower sends one read-index request for all linearizable reads of a turn", async () => {
-  const asked: string[] = [];
-  const service = serviceAt(async (to, { kind }) => {
-    asked.push(`${kind} of ${to.member}`);
+  const requests: string[] = [];
+  const service = createApi(async (to, { kind }) => {
+    requests.push(`${kind} of ${to.member}`);
     return readIndex;
   });
   const reads = await Promise.all([1, 2, 3].map(() => service.query("linearizable", count)));
   expect(reads).toMatchObject(Array(3).fill({ value: null, consistency: "linearizable" }));
-  expect(asked).toEqual([`read-index of ${a.member}`]);
+  expect(requests).toEqual([`read-index of ${a.member}`]);
   await service.query("linearizable", count);
-  expect(asked).toHaveLength(2);
+  expect(requests).toHaveLength(2);
 });
 
 test("a follower's request for a read index names the term that it has promised", async () => {
-  const asked: unknown[] = [];
+  const requests: unknown[] = [];
   const promised = { term: term(1), leaderBootKey: a.bootKey };
-  const ask: Peers["request"] = async (_to, sent) => {
-    asked.push(sent);
+  const sendRequest: Peers["request"] = async (_to, sent) => {
+    requests.push(sent);
     return readIndex;
   };
-  await serviceAt(ask, undefined, { ...followerOfA(), promised }).query("linearizable", count);
-  expect(asked).toEqual([{ kind: "read-index", confirmedTerm: 1 }]);
+  await createApi(sendRequest, undefined, { ...followerOfA(), promised }).query(
+    "linearizable",
+    count,
+  );
+  expect(requests).toEqual([{ kind: "read-index", confirmedTerm: 1 }]);
 });
 
 const committed: PeerResponse = {
@@ -123,7 +132,7 @@ test.each([
   "a follower retries reads and writes that the leader declined with $code",
   async (fault) => {
     const declined = new Set<string>();
-    const service = serviceAt(async (_to, { kind }) => {
+    const service = createApi(async (_to, { kind }) => {
       if (declined.has(kind)) return kind === "command" ? committed : readIndex;
       declined.add(kind);
       return { kind: "failed", fault };
@@ -136,56 +145,61 @@ test.each([
 );
 
 /** The first call is lost with its leader. */
-function losingOneCall(): NodeApi {
+function createApiThatLosesOneCall(): NodeApi {
   let isReplaced = false;
   const forwarded: ForwardedCalls = {
-    async until(_leader, answer) {
-      if (isReplaced) return await answer;
+    async until(_leader, response) {
+      if (isReplaced) return await response;
       isReplaced = true;
       throw new CallError({ code: "leader.lost" }, "replaced");
     },
     sweep: () => undefined,
   };
-  return serviceAt(
+  return createApi(
     async (_to, { kind }) => (kind === "command" ? committed : readIndex),
     forwarded,
   );
 }
 
 test("a call that is lost with its leader is sent again, unless it could be applied twice", async () => {
-  expect(await losingOneCall().query("linearizable", count)).toMatchObject({ value: null });
+  expect(await createApiThatLosesOneCall().query("linearizable", count)).toMatchObject({
+    value: null,
+  });
   const withKey = { ...request, idempotencyKey: "order-17" };
-  expect(await losingOneCall().command(withKey, true)).toMatchObject({ index: 7 });
+  expect(await createApiThatLosesOneCall().command(withKey, true)).toMatchObject({ index: 7 });
   const fault = { code: "leader.lost" };
-  await expect(losingOneCall().command(request, true)).rejects.toMatchObject({ fault });
+  await expect(createApiThatLosesOneCall().command(request, true)).rejects.toMatchObject({ fault });
 });
 
 test("a write that must not be forwarded does not wait for a leader", async () => {
   const leaderless = { ...followerOfA(), following: null };
-  const service = serviceAt(() => expect.unreachable(), createForwardedCalls(nowMs), leaderless);
+  const service = createApi(() => expect.unreachable(), createForwardedCalls(nowMs), leaderless);
   const fault = { code: "leader.unknown" };
   await expect(service.command(request, false)).rejects.toMatchObject({ fault });
 });
 
 test("a follower holds a write instead of forwarding it to a silent leader", async () => {
-  const asked: string[] = [];
-  const ask: Peers["request"] = async (_to, { kind }) => {
-    asked.push(kind);
+  const requests: string[] = [];
+  const sendRequest: Peers["request"] = async (_to, { kind }) => {
+    requests.push(kind);
     return committed;
   };
-  const service = serviceAt(ask, createForwardedCalls(nowMs), { ...followerOfA(), nowMs: 600 });
+  const service = createApi(sendRequest, createForwardedCalls(nowMs), {
+    ...followerOfA(),
+    nowMs: 600,
+  });
   const fault = { code: "leader.unknown" };
   await expect(service.command(request, true, { aborted: true })).rejects.toMatchObject({ fault });
-  expect(asked).toEqual([]);
+  expect(requests).toEqual([]);
 });
 
 test("a local read sends no request to other members", async () => {
-  const service = serviceAt(() => Promise.reject(new Error("asked")));
+  const service = createApi(() => Promise.reject(new Error("asked")));
   expect(await service.query("local", count)).toMatchObject({ value: null, consistency: "local" });
 });
 
 test("a forbidden read is denied with the same fault as a forbidden write", async () => {
-  const service = serviceAt(() => Promise.reject(new Error("asked")));
+  const service = createApi(() => Promise.reject(new Error("asked")));
   const denied = service.query("local", () => {
     throw new EtcdError("permissionDenied");
   });
@@ -194,14 +208,14 @@ test("a forbidden read is denied with the same fault as a forbidden write", asyn
 });
 
 test("a restarted node serves only uncommitted reads until it has caught up", async () => {
-  const raise = raising();
-  const entries = chain([
+  const raise = createIncrementProposer();
+  const entries = makeEntries([
     [1, raise(5)],
     [1, raise(5)],
   ]);
-  const restarted = boot(setupOf(b), { promised: null, snapshot: null, entries }, 0);
-  const nobody = () => Promise.reject(new Error("asked"));
-  const service = serviceAt(nobody, createForwardedCalls(nowMs), restarted);
+  const restarted = boot(makeSetup(b), { promised: null, snapshot: null, entries }, 0);
+  const rejectRequest = () => Promise.reject(new Error("asked"));
+  const service = createApi(rejectRequest, createForwardedCalls(nowMs), restarted);
   const fault = { code: "node.unavailable" };
   await expect(service.query("local", count)).rejects.toMatchObject({ fault });
   await expect(service.receipt(1, () => true)).rejects.toMatchObject({ fault });
@@ -213,25 +227,25 @@ test("a restarted node serves only uncommitted reads until it has caught up", as
 });
 
 test("a client can request a leadership handover only once in ten minutes, because each costs gas", async () => {
-  const asked: unknown[] = [];
+  const requests: unknown[] = [];
   const never = () => Promise.reject(new Error("not asked for here"));
-  const stepDown = async (_msMax: number, successor?: unknown) => void asked.push(successor);
-  const follower = serviceAt(never, undefined, undefined, stepDown);
+  const stepDown = async (_msMax: number, successor?: unknown) => void requests.push(successor);
+  const follower = createApi(never, undefined, undefined, stepDown);
   await expect(follower.handOver(c.member)).rejects.toMatchObject({
     fault: { code: "leader.elsewhere" },
   });
-  const leader = serviceAt(never, undefined, activeLeader(), stepDown);
+  const leader = createApi(never, undefined, activeLeader(), stepDown);
   await leader.handOver(c.member);
   await expect(leader.handOver(b.member)).rejects.toMatchObject({
     fault: { code: "overloaded", retryAfterMs: 600_000 },
   });
-  expect(asked).toEqual([c.member]);
+  expect(requests).toEqual([c.member]);
 });
 
 test("a member that has rejoined serves no local reads until it has applied its log", async () => {
   const replicated = { ...createReplicated(storeOptions), isFullyApplied: () => false };
   const applying = { replicated, isCaughtUp: () => false };
-  const service = serviceAt(() => expect.unreachable(), undefined, undefined, undefined, applying);
+  const service = createApi(() => expect.unreachable(), undefined, undefined, undefined, applying);
   const reason = "this boot has not applied its log yet";
   const fault = { code: "node.unavailable", reason };
   for (const consistency of ["local", "uncommitted"] as const) {
@@ -244,14 +258,17 @@ test("a member that has rejoined serves no local reads until it has applied its 
 });
 
 test("a local read is as old as the last linearizable read, at a leader as at a follower", async () => {
-  function serviceOf(replica: Replica): NodeApi {
+  function createApiWithStateAge(replica: Replica): NodeApi {
     let clockMs = -29_000;
     const catchUp = () => expect.unreachable();
     const stateAge = trackStateAge({ replica: () => replica, nowMs: () => clockMs, catchUp });
     clockMs = nowMs();
-    return serviceAt(async () => readIndex, undefined, replica, undefined, { stateAge });
+    return createApi(async () => readIndex, undefined, replica, undefined, { stateAge });
   }
-  const [leader, follower] = [serviceOf(activeLeader()), serviceOf(followerOfA())];
+  const [leader, follower] = [
+    createApiWithStateAge(activeLeader()),
+    createApiWithStateAge(followerOfA()),
+  ];
   expect(await leader.query("local", count)).toMatchObject({ ageMs: 30_000 });
   expect(await follower.query("local", count)).toMatchObject({ ageMs: 30_000 });
   await follower.query("linearizable", count);

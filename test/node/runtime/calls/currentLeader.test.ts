@@ -12,9 +12,9 @@ import {
   servingLeaderId,
 } from "../../../../node/src/runtime/calls/currentLeader.ts";
 import { a, b, c } from "../../consensus/boots.ts";
-import { registered, rosterOfBoots, viewOf } from "../../consensus/support.ts";
+import { makeRoster, makeView, registered } from "../../consensus/support.ts";
 
-const roster = rosterOfBoots([a, b, c]);
+const roster = makeRoster([a, b, c]);
 const following: Following = {
   term: term(1),
   mandate: mandate(1),
@@ -28,7 +28,7 @@ const following: Following = {
 };
 
 function followerIn(number: number, leader: typeof a, changes: Partial<Following>): Replica {
-  const replica = registered(b, viewOf(roster, number, leader), [a, c]);
+  const replica = registered(b, makeView(roster, number, leader), [a, c]);
   return { ...replica, following: { ...following, ...changes } };
 }
 
@@ -52,7 +52,7 @@ test.each([
 ] as const)(
   "a named leader in stage %s, previously active: %s, leads: %s",
   (stage, wasActiveBefore, isLeading) => {
-    const replica = registered(a, viewOf(roster, 1, a), [b, c]);
+    const replica = registered(a, makeView(roster, 1, a), [b, c]);
     const leadership = replica.leadership;
     if (leadership === null) throw new Error("expected a leadership");
     const held = { ...leadership, stage, wasActiveBefore } as Leadership;
@@ -61,7 +61,7 @@ test.each([
 );
 
 test("a leader between two terms stops leading if no quorum joins it in time", () => {
-  const replica = registered(a, viewOf(roster, 1, a), [b, c]);
+  const replica = registered(a, makeView(roster, 1, a), [b, c]);
   const held = replica.leadership ?? expect.unreachable();
   const leadership = { ...held, wasActiveBefore: true };
   const lastMs = held.quorumAwakeMs + replica.setup.suspectAfterMs;
@@ -77,7 +77,7 @@ test("the serving leader is reported with its term, and whether it is this boot"
     isSelf: false,
   });
   expect(findServingLeader(followerIn(2, c, {}))).toBeNull();
-  const replica = registered(a, viewOf(roster, 1, a), [b, c]);
+  const replica = registered(a, makeView(roster, 1, a), [b, c]);
   const held = replica.leadership ?? expect.unreachable();
   const leadership = { ...held, stage: "active" } as Leadership;
   expect(findServingLeader({ ...replica, leadership })).toEqual({
@@ -89,19 +89,19 @@ test("the serving leader is reported with its term, and whether it is this boot"
 });
 
 test("a replica is stable while it hears a leader that serves under the contract's mandate", () => {
-  const calm = followerIn(1, a, {});
-  expect(isStable(calm)).toBe(true);
-  const suspicion = { ...calm.suspicion, sinceMs: 0 };
-  expect(isStable({ ...calm, suspicion })).toBe(false);
-  expect(isStable({ ...calm, status: "recovering" })).toBe(false);
-  expect(isStable({ ...calm, following: null })).toBe(false);
+  const stable = followerIn(1, a, {});
+  expect(isStable(stable)).toBe(true);
+  const suspicion = { ...stable.suspicion, sinceMs: 0 };
+  expect(isStable({ ...stable, suspicion })).toBe(false);
+  expect(isStable({ ...stable, status: "recovering" })).toBe(false);
+  expect(isStable({ ...stable, following: null })).toBe(false);
   expect(isStable(followerIn(2, a, {}))).toBe(false);
-  const view = viewOf(roster, 1, a);
-  expect(isStable({ ...calm, view: { ...view, confirmed: false } })).toBe(false);
+  const view = makeView(roster, 1, a);
+  expect(isStable({ ...stable, view: { ...view, confirmed: false } })).toBe(false);
 });
 
 test("a leader without a quorum is not stable, because another leader may be named", () => {
-  const replica = registered(a, viewOf(roster, 1, a), [b, c]);
+  const replica = registered(a, makeView(roster, 1, a), [b, c]);
   const held = replica.leadership ?? expect.unreachable();
   const leading = { ...replica, leadership: { ...held, stage: "active" } as Leadership };
   expect(isStable(leading)).toBe(true);

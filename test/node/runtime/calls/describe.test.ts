@@ -1,4 +1,4 @@
-/** What the log shows, and to whom. */
+/** Which fields of a log entry each caller may see. */
 import { expect, test } from "vitest";
 import { describePayload } from "../../../../node/src/runtime/calls/describe.ts";
 import { allLeases } from "../../../../node/src/stateMachine/etcd/leases.ts";
@@ -27,8 +27,8 @@ test("a write's author is shown only to callers who may read the key", () => {
 test("permission to list leases does not reveal their owners", () => {
   const author = { kind: "author", value: toBytes("ada"), salt } as const;
   const mayList = (_key: string, space = "data") => space === "system";
-  for (const its of [writes, writes.slice(1)]) {
-    const written = encodeWrites([...its, author], sha256Bytes);
+  for (const subset of [writes, writes.slice(1)]) {
+    const written = encodeWrites([...subset, author], sha256Bytes);
     expect(describePayload(written, mayList)).not.toHaveProperty("author");
   }
   const user = { ...put, space: "system", key: toBytes("auth/user/bob"), lease: noBytes } as const;

@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { createForwardedCalls } from "../../../../node/src/runtime/calls/forwardedCalls.ts";
-import { bootOf } from "../../consensus/support.ts";
+import { makeBoot } from "../../consensus/support.ts";
 
-const [bootA, bootB] = [bootOf(0), bootOf(1)];
+const [bootA, bootB] = [makeBoot(0), makeBoot(1)];
 const a = bootA.bootKey;
-const under = { term: term(2), mandate: mandate(2), isSelf: false };
-const byA = { ...bootA, ...under };
-const byB = { ...bootB, ...under };
+const leaderFields = { term: term(2), mandate: mandate(2), isSelf: false };
+const byA = { ...bootA, ...leaderFields };
+const byB = { ...bootB, ...leaderFields };
 
-function open() {
+function setUp() {
   const clock = { nowMs: 0 };
   const forwarded = createForwardedCalls(() => clock.nowMs);
   const answer = Promise.withResolvers<string>();
@@ -18,10 +18,10 @@ function open() {
 }
 
 test("a forwarded call settles like the leader's response", async () => {
-  const answered = open();
-  answered.answer.resolve("done");
-  expect(await answered.call).toBe("done");
-  const failed = open();
+  const succeeded = setUp();
+  succeeded.answer.resolve("done");
+  expect(await succeeded.call).toBe("done");
+  const failed = setUp();
   failed.answer.reject(new Error("the channel broke"));
   expect(await failed.call).toBe("failed");
 });
@@ -30,7 +30,7 @@ test.each([
   ["another boot", byB],
   ["this boot itself", { ...byB, isSelf: true }],
 ])("a call that waits for the previous leader fails once %s leads", async (_, serving) => {
-  const { clock, forwarded, call } = open();
+  const { clock, forwarded, call } = setUp();
   clock.nowMs = 500;
   forwarded.sweep(serving);
   expect(await call).toBe("leader.lost");
@@ -41,7 +41,7 @@ test.each([
   ["its leader goes on", 5_000, byA],
   ["the leader may just be handing over", 499, byB],
 ])("a call waits while %s", async (_, waitedMs, serving) => {
-  const { clock, forwarded, answer, call } = open();
+  const { clock, forwarded, answer, call } = setUp();
   clock.nowMs = waitedMs;
   forwarded.sweep(serving);
   answer.resolve("done");

@@ -25,12 +25,12 @@ async function forwardAll(leader: (payload: Uint8Array) => Promise<PeerResponse>
     },
     toError: (response) => new Error(JSON.stringify(response)),
   });
-  const placed = await Promise.all(
+  const outcomes = await Promise.all(
     commands.map((command) =>
       forward({ caller: null, service: keepAliveCommand, idempotencyKey: null, command }),
     ),
   );
-  return { ...sent, results: placed.map(({ result }) => result) };
+  return { ...sent, results: outcomes.map(({ result }) => result) };
 }
 
 test("the keep-alives of one turn share requests to the leader, and each gets its own result", async () => {

@@ -3,9 +3,9 @@ import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { trackLeaderLoss } from "../../../../node/src/runtime/calls/leaderLoss.ts";
 import { a, b, c } from "../../consensus/boots.ts";
-import { registered, rosterOfBoots, viewOf } from "../../consensus/support.ts";
+import { makeRoster, makeView, registered } from "../../consensus/support.ts";
 
-const started = registered(b, viewOf(rosterOfBoots([a, b, c]), 1, a), [a, c]);
+const started = registered(b, makeView(makeRoster([a, b, c]), 1, a), [a, c]);
 const { suspectAfterMs } = started.setup;
 
 /** Member b, which has just heard its leader. */

@@ -17,7 +17,7 @@ const overloaded: CallFault = { code: "overloaded", retryAfterMs: 1_000 };
 /** A call whose attempts end as listed, and then succeed. */
 function start(
   kind: WaitingCall<string>["kind"],
-  endings: readonly (CallFault | "hangs")[],
+  failures: readonly (CallFault | "hangs")[],
   client?: CallSignal,
 ) {
   const state = { hasLeader: false, attempts: 0, result: "pending", signal: client };
@@ -28,11 +28,11 @@ function start(
     onRetry: () => undefined,
   });
   async function attempt(signal?: CallSignal): Promise<string> {
-    const ending = endings[state.attempts];
+    const failure = failures[state.attempts];
     state.attempts += 1;
     state.signal = signal;
-    if (ending === "hangs") return await new Promise(() => undefined);
-    if (ending !== undefined) throw new CallError(ending, "failed");
+    if (failure === "hangs") return await new Promise(() => undefined);
+    if (failure !== undefined) throw new CallError(failure, "failed");
     return "done";
   }
   void waitForLeader({ kind, attempt, client })

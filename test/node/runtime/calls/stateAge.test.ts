@@ -7,9 +7,9 @@ import { probeLeader, trackStateAge } from "../../../../node/src/runtime/calls/s
 import type { PeerResponse, Peers } from "../../../../node/src/runtime/ports.ts";
 import type { Runner } from "../../../../node/src/runtime/runner.ts";
 import { a, b, c } from "../../consensus/boots.ts";
-import { registered, rosterOfBoots, viewOf } from "../../consensus/support.ts";
+import { makeRoster, makeView, registered } from "../../consensus/support.ts";
 
-const started = registered(b, viewOf(rosterOfBoots([a, b, c]), 1, a), [a, c]);
+const started = registered(b, makeView(makeRoster([a, b, c]), 1, a), [a, c]);
 const { heartbeatMs, suspectAfterMs } = started.setup;
 
 /** Member b. Heartbeats keep arriving, but its leader confirms reads only on `confirm`. */
@@ -33,8 +33,12 @@ function follower() {
     return { ...started, nowMs: clockMs, awakeMs: clockMs, following };
   }
   const calls = createCalls({ commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 100 }, nowMs);
-  const parts = { runner: { replica } as Runner, calls, peers: () => ({ request }) as Peers };
-  const age = trackStateAge({ replica, nowMs, catchUp: () => probeLeader(parts, 1_000) });
+  const dependencies = {
+    runner: { replica } as Runner,
+    calls,
+    peers: () => ({ request }) as Peers,
+  };
+  const age = trackStateAge({ replica, nowMs, catchUp: () => probeLeader(dependencies, 1_000) });
   return {
     age,
     probes,

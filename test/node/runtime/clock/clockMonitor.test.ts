@@ -8,17 +8,17 @@ import {
 } from "../../../../node/src/runtime/clock/clockMonitor.ts";
 import { dayMs, startMachine } from "./machine.ts";
 
-/** @param answers those of the two other members, given the true time */
-function startMonitor(wallErrorMs: number, answers: (trueMs: number) => (string | null)[]) {
+/** @param getResponses returns the responses of the two other members, given the true time */
+function startMonitor(wallErrorMs: number, getResponses: (trueMs: number) => (string | null)[]) {
   const machine = startMachine(wallErrorMs);
   const { time, clock } = machine;
   const log = { info: vi.fn(), warn: vi.fn() };
   const rpc = vi.fn(async () => ({
     timestamp: `0x${Math.floor(time.trueMs / 1_000).toString(16)}`,
   }));
-  const askMembers = async () =>
-    answers(time.trueMs).map((text) => (text === null ? null : Buffer.from(text)));
-  const check = createClockMonitor({ clock, fetchMemberTimes: askMembers, rpc, log });
+  const fetchMemberTimes = async () =>
+    getResponses(time.trueMs).map((text) => (text === null ? null : Buffer.from(text)));
+  const check = createClockMonitor({ clock, fetchMemberTimes, rpc, log });
 
   async function run(rounds: number): Promise<void> {
     for (let round = 0; round < rounds; round += 1) {
@@ -30,16 +30,16 @@ function startMonitor(wallErrorMs: number, answers: (trueMs: number) => (string 
   return { ...machine, log, rpc, run };
 }
 
-const rightAnswers = (trueMs: number) => [String(trueMs), String(trueMs)];
+const correctResponses = (trueMs: number) => [String(trueMs), String(trueMs)];
 
 test("a correct clock causes no chain request and no log line", async () => {
-  const { run, rpc, log } = startMonitor(0, rightAnswers);
+  const { run, rpc, log } = startMonitor(0, correctResponses);
   await run(100);
   expect([rpc.mock.calls, log.warn.mock.calls, log.info.mock.calls]).toEqual([[], [], []]);
 });
 
 test("a wrong clock is logged once, and so is its correction", async () => {
-  const { time, run, log } = startMonitor(0, rightAnswers);
+  const { time, run, log } = startMonitor(0, correctResponses);
   await run(1);
   time.wallErrorMs = 2 * dayMs;
   await run(50);
@@ -59,11 +59,11 @@ test("missing, unconfirmed or malformed times from members are ignored", async (
 });
 
 test("a member that starts behind the chain queries the others every second until one responds", async () => {
-  let answers = (_trueMs: number): (string | null)[] => [null, null];
-  const { run, readNewBlock, errorMs } = startMonitor(-dayMs, (trueMs) => answers(trueMs));
+  let getResponses = (_trueMs: number): (string | null)[] => [null, null];
+  const { run, readNewBlock, errorMs } = startMonitor(-dayMs, (trueMs) => getResponses(trueMs));
   readNewBlock();
   await run(2);
-  answers = rightAnswers;
+  getResponses = correctResponses;
   await run(1);
   expect(errorMs()).toBe(0);
 });

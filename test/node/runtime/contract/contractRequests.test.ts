@@ -23,18 +23,22 @@ const [a, b, c, d] = ["a1", "b2", "c3", "d4"].map((byte) => memberId(`0x${byte.r
   MemberId,
   MemberId,
 ];
-const seat = (slot: number, id: MemberId) => ({ slot, id, bootKey: bootKey("0b".repeat(32)) });
+const makeMember = (slot: number, id: MemberId) => ({
+  slot,
+  id,
+  bootKey: bootKey("0b".repeat(32)),
+});
 /** Slots differ from positions, so that a test notices if they are confused. */
 const view: ContractView = {
   mandate: mandate(5),
   leader: a,
-  roster: createRoster([seat(3, a), seat(7, b), seat(9, c)], sha256Chain),
+  roster: createRoster([makeMember(3, a), makeMember(7, b), makeMember(9, c)], sha256Chain),
   genesisSize: 3,
   coldMandate: mandate(0),
   beginnings: [],
   revoked: [],
   departing: [],
-  pending: [seat(8, d)],
+  pending: [makeMember(8, d)],
   confirmed: true,
   anchor: null,
 };
@@ -46,10 +50,10 @@ const checkpoint = {
 };
 const otherRoot = { ...checkpoint, logRoot: hash("e6".repeat(32)) };
 /** Stands in for a signature. `recoverCheckpointSigner` below reads it. */
-const by = (member: MemberId, of = checkpoint) => `${member} over ${of.logRoot}`;
-const signed = (member: MemberId, signature = by(member)) => ({ member, signature });
+const fakeSignature = (member: MemberId, of = checkpoint) => `${member} over ${of.logRoot}`;
+const signed = (member: MemberId, signature = fakeSignature(member)) => ({ member, signature });
 
-/** Carries out one request, and returns what reached the chain, as `call argument`. */
+/** Submits one request, and returns the calls that reached the chain, as `[name, argument]`. */
 async function submit(
   request: ContractRequest,
   changes: Partial<ContractView> = {},
@@ -89,9 +93,12 @@ test.each([
   { error: "NotLeader()", outcome: "failed", warnings: 1 },
 ])("a request that $error refuses is $outcome", async ({ error, outcome, warnings }) => {
   const handOver: ContractRequest = { kind: "hand-over", mandate: mandate(5), successor: b };
-  const told = await submit(handOver, {}, reverted("handOver", error));
-  expect(told.warnings).toHaveLength(warnings);
-  expect(told.counted).toContainEqual(["contract_requests_total", { kind: "hand-over", outcome }]);
+  const result = await submit(handOver, {}, reverted("handOver", error));
+  expect(result.warnings).toHaveLength(warnings);
+  expect(result.counted).toContainEqual([
+    "contract_requests_total",
+    { kind: "hand-over", outcome },
+  ]);
 });
 
 const anchor = (signatures: readonly ReturnType<typeof signed>[]): ContractRequest => ({
@@ -155,13 +162,13 @@ test("an unlisted wallet is not removed, and a member is not admitted twice", as
 });
 
 test("a quorum's removal votes are sent to the chain by slot", async () => {
-  const against = {
+  const removal = {
     kind: "submit-removal",
     mandate: mandate(5),
     member: c,
     deadline: 600,
   } as const;
-  const { sent } = await submit({ ...against, signatures: [signed(b, "0xb"), signed(a, "0xa")] });
+  const { sent } = await submit({ ...removal, signatures: [signed(b, "0xb"), signed(a, "0xa")] });
   const signatures = [
     { slot: 7, signature: "0xb" },
     { slot: 3, signature: "0xa" },
@@ -172,23 +179,23 @@ test("a quorum's removal votes are sent to the chain by slot", async () => {
 test("a certificate goes to the chain with each signature at its member's slot", async () => {
   const { sent } = await submit(anchor([signed(c), signed(a)]));
   const signatures = [
-    { slot: 9, signature: by(c) },
-    { slot: 3, signature: by(a) },
+    { slot: 9, signature: fakeSignature(c) },
+    { slot: 3, signature: fakeSignature(a) },
   ];
   expect(sent).toEqual([["anchor", { checkpoint, signatures }]]);
 });
 
 test.each([
-  ["another's signature", signed(c, by(a)), {}],
-  ["one over another root", signed(c, by(c, otherRoot)), {}],
+  ["another's signature", signed(c, fakeSignature(a)), {}],
+  ["one over another root", signed(c, fakeSignature(c, otherRoot)), {}],
   ["no signature", signed(c, "0x"), {}],
   ["a stranger's", signed(d), {}],
   ["a revoked member's", signed(c), { revoked: [c] }],
 ])("%s is left out of a certificate, which still holds a quorum", async (_, wrong, changes) => {
   const { sent, warnings } = await submit(anchor([wrong, signed(a), signed(b)]), changes);
   const signatures = [
-    { slot: 3, signature: by(a) },
-    { slot: 7, signature: by(b) },
+    { slot: 3, signature: fakeSignature(a) },
+    { slot: 7, signature: fakeSignature(b) },
   ];
   expect({ sent, warnings }).toMatchObject({
     sent: [["anchor", { checkpoint, signatures }]],
@@ -197,7 +204,9 @@ test.each([
 });
 
 test("a certificate without a quorum of valid signatures is not sent, and the invalid signers are logged", async () => {
-  const { sent, warnings } = await submit(anchor([signed(a), signed(b, "0x"), signed(c, by(a))]));
+  const { sent, warnings } = await submit(
+    anchor([signed(a), signed(b, "0x"), signed(c, fakeSignature(a))]),
+  );
   const reason = `the certificate of index 12 lacks a quorum, the signatures for ${b}, ${c} left out`;
   expect({ sent, warnings }).toMatchObject({ sent: [], warnings: [failure("anchor", reason)] });
 });
@@ -209,22 +218,22 @@ test("one member's signature, given twice, is not a quorum", async () => {
 });
 
 test("evidence goes to the chain as the member signed it", async () => {
-  const { sent } = await submit(report(by(b), by(b, otherRoot)));
+  const { sent } = await submit(report(fakeSignature(b), fakeSignature(b, otherRoot)));
   const evidence = [
-    { checkpoint, signature: by(b) },
-    { checkpoint: otherRoot, signature: by(b, otherRoot) },
+    { checkpoint, signature: fakeSignature(b) },
+    { checkpoint: otherRoot, signature: fakeSignature(b, otherRoot) },
   ];
   expect(sent).toEqual([["reportEquivocation", evidence]]);
 });
 
 test("evidence that the accused member did not sign is not sent", async () => {
-  const byOther = await submit(report(by(b), by(a, otherRoot)));
+  const byOther = await submit(report(fakeSignature(b), fakeSignature(a, otherRoot)));
   const what = `the evidence of index 12 against ${b} is signed by`;
   expect(byOther).toMatchObject({
     sent: [],
     warnings: [failure("report-equivocation", `${what} ${a}`)],
   });
-  const byNobody = await submit(report(by(b, otherRoot), by(b, otherRoot)));
+  const byNobody = await submit(report(fakeSignature(b, otherRoot), fakeSignature(b, otherRoot)));
   expect(byNobody).toMatchObject({
     sent: [],
     warnings: [failure("report-equivocation", `${what} nobody`)],

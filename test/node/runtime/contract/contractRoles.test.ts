@@ -14,17 +14,17 @@ const hourMs = 3_600_000;
 test("the owner is root, until the contract has not been read for an hour", () => {
   let nowMs = 5;
   let known: { view: ChainView; readAtMs: number } | null = null;
-  const rolesOf = createContractRoleLookup(
+  const lookUpRoles = createContractRoleLookup(
     () => known,
     () => nowMs,
   );
-  expect(rolesOf(owner)).toEqual([]);
+  expect(lookUpRoles(owner)).toEqual([]);
   known = { view: { owner, workloads } as unknown as ChainView, readAtMs: 5 };
-  expect(rolesOf(owner)).toEqual(["root"]);
-  expect(rolesOf("root")).toEqual([]);
-  expect(rolesOf(user)).toEqual(["shop", "audit"]);
+  expect(lookUpRoles(owner)).toEqual(["root"]);
+  expect(lookUpRoles("root")).toEqual([]);
+  expect(lookUpRoles(user)).toEqual(["shop", "audit"]);
   nowMs += hourMs;
-  expect(rolesOf(owner)).toEqual(["root"]);
+  expect(lookUpRoles(owner)).toEqual(["root"]);
   nowMs += 1;
-  expect(rolesOf(owner)).toEqual([]);
+  expect(lookUpRoles(owner)).toEqual([]);
 });

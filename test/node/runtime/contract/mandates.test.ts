@@ -5,7 +5,7 @@ import {
   trackMandates,
 } from "../../../../node/src/runtime/contract/mandates.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
-import { chainViewOf } from "../../../support/chainViews.ts";
+import { createChainView } from "../../../support/chainViews.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
 const { log } = recordingLog();
@@ -14,7 +14,7 @@ const names = { forToken: (tokenId: bigint) => `node${tokenId}` };
 const viewAt = (mandate: number, number: bigint): ChainView =>
   ({ view: { mandate }, members: [], block: { number } }) as unknown as ChainView;
 
-const begun = (mandate: number, leader: number): MandateEvent => ({
+const makeMandateEvent = (mandate: number, leader: number): MandateEvent => ({
   mandate,
   leader,
   reason: "no-confidence",
@@ -26,19 +26,19 @@ const begun = (mandate: number, leader: number): MandateEvent => ({
 });
 
 /** A chain on which each mandate begins ten blocks after the one before. */
-function chainOf(leaders: readonly number[]) {
+function createFakeChain(leaders: readonly number[]) {
   const asked: [bigint, bigint][] = [];
   const read = async (from: bigint, to: bigint) => {
     asked.push([from, to]);
     return leaders
-      .map((leader, at) => begun(at + 1, leader))
+      .map((leader, at) => makeMandateEvent(at + 1, leader))
       .filter(({ block }) => block >= from && block <= to);
   };
   return { asked, mandates: trackMandates(read, names, log) };
 }
 
 test("the chain is queried once per change, for the blocks since the last query", async () => {
-  const { asked, mandates } = chainOf([0, 2, 1]);
+  const { asked, mandates } = createFakeChain([0, 2, 1]);
   mandates.onView(viewAt(2, 25n));
   await expect.poll(() => mandates.latest().map(({ leader }) => leader)).toEqual([2, 0]);
   mandates.onView(viewAt(2, 28n));
@@ -51,7 +51,7 @@ test("the chain is queried once per change, for the blocks since the last query"
 });
 
 test("a mandate that a reorganisation reverted is forgotten", async () => {
-  const { mandates } = chainOf([0, 2]);
+  const { mandates } = createFakeChain([0, 2]);
   mandates.onView(viewAt(2, 25n));
   await expect.poll(() => mandates.latest().length).toBe(2);
   mandates.onView(viewAt(1, 19n));
@@ -60,7 +60,7 @@ test("a mandate that a reorganisation reverted is forgotten", async () => {
 
 test("a mandate that a reorganisation gave to another leader is read again", async () => {
   const leaders = [0, 2];
-  const { mandates } = chainOf(leaders);
+  const { mandates } = createFakeChain(leaders);
   const ledBy = (leader: string) => ({ ...viewAt(2, 25n), view: { mandate: 2, leader } });
   mandates.onView(ledBy("0x2") as ChainView);
   await expect.poll(() => mandates.latest()[0]?.leader).toBe(2);
@@ -73,7 +73,7 @@ test("a failed read is retried with the next view", async () => {
   let fails = true;
   const read = async () => {
     if (fails) throw new Error("no logs here");
-    return [begun(1, 0)];
+    return [makeMandateEvent(1, 0)];
   };
   const mandates = trackMandates(read, names, log);
   mandates.onView(viewAt(1, 10n));
@@ -85,9 +85,13 @@ test("a failed read is retried with the next view", async () => {
 });
 
 test("a mandate names the members who held the slots at that time, even if a slot was reused", async () => {
-  const removal = { ...begun(3, 0), voters: [], removed: { slot: 1, tokenId: 7n } };
-  const mandates = trackMandates(async () => [begun(2, 1), removal, begun(4, 1)], names, log);
-  mandates.onView(chainViewOf({ tokens: [1, 2, 3], mandate: 4 }));
+  const removal = { ...makeMandateEvent(3, 0), voters: [], removed: { slot: 1, tokenId: 7n } };
+  const mandates = trackMandates(
+    async () => [makeMandateEvent(2, 1), removal, makeMandateEvent(4, 1)],
+    names,
+    log,
+  );
+  mandates.onView(createChainView({ tokens: [1, 2, 3], mandate: 4 }));
   await mandates.caughtUp();
   expect(mandates.latest()).toMatchObject([
     { mandate: 4, leaderName: "node2", voterNames: ["node2", "node3"], transaction: "0x4" },
@@ -99,7 +103,9 @@ test("a mandate names the members who held the slots at that time, even if a slo
 test("an endpoint that searches only a few blocks still shows how a new mandate began", async () => {
   async function read(from: bigint, to: bigint): Promise<readonly MandateEvent[]> {
     if (to - from >= 10n) throw new ChainError({ code: "chain.tooLarge", reason: "" }, "too large");
-    return [begun(1, 0), begun(50, 1)].filter(({ block }) => block >= from && block <= to);
+    return [makeMandateEvent(1, 0), makeMandateEvent(50, 1)].filter(
+      ({ block }) => block >= from && block <= to,
+    );
   }
   const mandates = trackMandates(read, names, log);
   for (const view of [viewAt(49, 100n), viewAt(49, 498n), viewAt(50, 502n)]) {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
-import { chainViewOf, walletOf } from "../../../support/chainViews.ts";
+import { createChainView, walletForToken } from "../../../support/chainViews.ts";
 
 test.each([
   ["node7", "node7"],
@@ -17,25 +17,25 @@ test.each([
 
 test("a token without a known name is called by its id, and a non-member by its wallet", () => {
   const names = createMemberNames();
-  names.onView(chainViewOf({ tokens: [1, 2] }));
-  expect(names.forWallet(walletOf(2))).toBe("token-2");
-  expect(names.forWallet(walletOf(9))).toBe(walletOf(9));
+  names.onView(createChainView({ tokens: [1, 2] }));
+  expect(names.forWallet(walletForToken(2))).toBe("token-2");
+  expect(names.forWallet(walletForToken(9))).toBe(walletForToken(9));
 });
 
 test("a name that two members share belongs to the older token until that one leaves", () => {
   const names = createMemberNames();
   names.add(2n, "node2");
   names.add(4n, "node2");
-  names.onView(chainViewOf({ tokens: [1, 2, 4] }));
+  names.onView(createChainView({ tokens: [1, 2, 4] }));
   expect([names.forToken(2n), names.forToken(4n)]).toEqual(["node2", "token-4"]);
-  names.onView(chainViewOf({ tokens: [1, 4] }));
+  names.onView(createChainView({ tokens: [1, 4] }));
   expect(names.forToken(4n)).toBe("node2");
 });
 
 test("a member that has left keeps its name", () => {
   const names = createMemberNames();
   names.add(2n, "node2");
-  names.onView(chainViewOf({ tokens: [1, 2] }));
-  names.onView(chainViewOf({ tokens: [1] }));
-  expect(names.forWallet(walletOf(2))).toBe("node2");
+  names.onView(createChainView({ tokens: [1, 2] }));
+  names.onView(createChainView({ tokens: [1] }));
+  expect(names.forWallet(walletForToken(2))).toBe("node2");
 });

@@ -4,7 +4,7 @@ import {
   createNameLookup,
   type FindTokenNames,
 } from "../../../../node/src/runtime/contract/nameLookup.ts";
-import { chainViewOf } from "../../../support/chainViews.ts";
+import { createChainView } from "../../../support/chainViews.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
 const hourMs = 3_600_000;
@@ -26,7 +26,7 @@ function open(find: FindTokenNames) {
   });
   async function show(tokens: readonly number[], laterMs: number): Promise<void> {
     nowMs += laterMs;
-    lookup.onView(chainViewOf({ tokens }));
+    lookup.onView(createChainView({ tokens }));
     await new Promise(setImmediate);
   }
   return { names, lookup, lines, searches, show };
@@ -61,7 +61,7 @@ test("a lookup that keeps failing pauses between attempts, gives up after five, 
 
 test("a search that hangs is not repeated, does not hold up other tokens, and is not awaited for ever", async () => {
   const { lookup, searches, show } = open(() => new Promise(() => undefined));
-  lookup.onView(chainViewOf({ tokens: [1] }));
+  lookup.onView(createChainView({ tokens: [1] }));
   expect(lookup.isExpected(1n)).toBe(true);
   await show([1, 2], hourMs);
   expect(searches).toEqual([[1n], [2n]]);

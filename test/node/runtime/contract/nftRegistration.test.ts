@@ -18,9 +18,9 @@ const registration: Registration = {
   ...published,
 };
 
-/** A contract that returns one standing after another. The last one is repeated. */
-function enrolWith(
-  standings: readonly RegistrationStatus[],
+/** Registers with a contract that returns these statuses in order. The last one is repeated. */
+function startRegistration(
+  statuses: readonly RegistrationStatus[],
   send: () => Promise<void>,
   changes: Partial<NftRegistrationOptions> = {},
 ) {
@@ -28,12 +28,12 @@ function enrolWith(
   const waiting: (string | null)[] = [];
   const sent: string[] = [];
   const announced: string[] = [];
-  let asked = 0;
+  let pollCount = 0;
   const outcome = registerWithNft({
     chain: {
       async standing() {
-        const now = standings[Math.min(asked, standings.length - 1)];
-        asked += 1;
+        const now = statuses[Math.min(pollCount, statuses.length - 1)];
+        pollCount += 1;
         if (now === undefined) throw new Error("no standing was arranged");
         return now;
       },
@@ -78,7 +78,7 @@ const listed = (key: typeof own, waiting: boolean): RegistrationStatus => ({
   waiting,
 });
 const registered = (key: typeof own) => listed(key, false);
-const waits = (key: typeof own) => listed(key, true);
+const pending = (key: typeof own) => listed(key, true);
 const reregistered = `reregister ${own} ${registration.quoteHash}`;
 const mined = () => Promise.resolve();
 const lost = () => Promise.reject(new Error("the answer was lost"));
@@ -88,26 +88,26 @@ const refused = () => {
 };
 
 test("a process that registers is the boot that the contract lists", async () => {
-  expect(await enrolWith([token], mined).outcome).toBe("this-boot");
+  expect(await startRegistration([token], mined).outcome).toBe("this-boot");
 });
 
 test("a registration counts if it was mined but its response was lost", async () => {
-  expect(await enrolWith([token, registered(own)], lost).outcome).toBe("this-boot");
+  expect(await startRegistration([token, registered(own)], lost).outcome).toBe("this-boot");
 });
 
 test("a restart is announced, and is not the boot that registered", async () => {
-  const { outcome, sent, announced } = enrolWith([registered(former)], mined);
+  const { outcome, sent, announced } = startRegistration([registered(former)], mined);
   expect(await outcome).toBe("earlier-boot");
   expect({ sent, announced }).toEqual({ sent: [], announced: [own] });
 });
 
 test("a boot listed by a cold start counts as a restart, not as a registration", async () => {
-  expect(await enrolWith([registered(own)], mined).outcome).toBe("earlier-boot");
+  expect(await startRegistration([registered(own)], mined).outcome).toBe("earlier-boot");
 });
 
 test("a node without a token reports which wallet needs one, and continues once it has it", async () => {
   const wallet = memberId(`0x${"a1".repeat(20)}`);
-  const { outcome, waiting } = enrolWith([{ kind: "no-token", wallet }, token], mined);
+  const { outcome, waiting } = startRegistration([{ kind: "no-token", wallet }, token], mined);
   expect(await outcome).toBe("this-boot");
   expect(waiting).toEqual([
     `a membership token for wallet ${wallet}: mint or assign one to it`,
@@ -116,42 +116,51 @@ test("a node without a token reports which wallet needs one, and continues once 
 });
 
 test("a restarted pending node registers its new boot in place of the old one", async () => {
-  const { outcome, sent, announced } = enrolWith([waits(former)], mined);
+  const { outcome, sent, announced } = startRegistration([pending(former)], mined);
   expect(await outcome).toBe("this-boot");
   expect({ sent, announced }).toEqual({ sent: [reregistered], announced: [] });
 });
 
 test("a re-registration counts if it was mined but its response was lost", async () => {
-  const { outcome, sent } = enrolWith([waits(former), waits(own)], lost);
+  const { outcome, sent } = startRegistration([pending(former), pending(own)], lost);
   expect(await outcome).toBe("this-boot");
   expect(sent).toEqual([reregistered]);
 });
 
 test("a re-registration with a lost response counts even if the boot was admitted meanwhile", async () => {
-  expect(await enrolWith([waits(former), registered(own)], lost).outcome).toBe("this-boot");
+  expect(await startRegistration([pending(former), registered(own)], lost).outcome).toBe(
+    "this-boot",
+  );
 });
 
 test("a node whose earlier boot is admitted during re-registration counts as a restart", async () => {
-  const { outcome, sent, announced } = enrolWith([waits(former), registered(former)], refused);
+  const { outcome, sent, announced } = startRegistration(
+    [pending(former), registered(former)],
+    refused,
+  );
   expect(await outcome).toBe("earlier-boot");
   expect({ sent, announced }).toEqual({ sent: [reregistered], announced: [own] });
 });
 
 test("a refused registration does not count, even if a cold start lists the boot", async () => {
-  expect(await enrolWith([waits(former), registered(own)], refused).outcome).toBe("earlier-boot");
+  expect(await startRegistration([pending(former), registered(own)], refused).outcome).toBe(
+    "earlier-boot",
+  );
 });
 
 test("a refusal does not cancel an earlier attempt whose response was lost", async () => {
-  const answers = [lost, refused];
-  const { outcome } = enrolWith([waits(former), waits(former), registered(own)], () =>
-    (answers.shift() ?? mined)(),
+  const responses = [lost, refused];
+  const { outcome } = startRegistration([pending(former), pending(former), registered(own)], () =>
+    (responses.shift() ?? mined)(),
   );
   expect(await outcome).toBe("this-boot");
 });
 
 test("a node that was dropped during re-registration registers again with its token", async () => {
-  const answers = [refused, mined];
-  const { outcome, sent } = enrolWith([waits(former), token], () => (answers.shift() ?? lost)());
+  const responses = [refused, mined];
+  const { outcome, sent } = startRegistration([pending(former), token], () =>
+    (responses.shift() ?? lost)(),
+  );
   expect(await outcome).toBe("this-boot");
   expect(sent).toEqual([reregistered, "register 1"]);
 });
@@ -159,34 +168,34 @@ test("a node that was dropped during re-registration registers again with its to
 const moved = { endpoint: "http://127.0.0.1:9001", peerEndpoint: "127.0.0.1:9101" };
 
 test("changed addresses are updated in the contract, the peer endpoint first", async () => {
-  const { outcome, sent } = enrolWith([registered(former)], mined, moved);
+  const { outcome, sent } = startRegistration([registered(former)], mined, moved);
   expect(await outcome).toBe("earlier-boot");
   expect(sent).toEqual([`peer endpoint ${moved.peerEndpoint}`, `endpoint ${moved.endpoint}`]);
-  const one = enrolWith([registered(former)], mined, { endpoint: moved.endpoint });
+  const one = startRegistration([registered(former)], mined, { endpoint: moved.endpoint });
   expect(await one.outcome).toBe("earlier-boot");
   expect(one.sent).toEqual([`endpoint ${moved.endpoint}`]);
 });
 
 test("a pending node updates its addresses before it registers its new boot", async () => {
-  const { outcome, sent } = enrolWith([waits(former)], mined, moved);
+  const { outcome, sent } = startRegistration([pending(former)], mined, moved);
   expect(await outcome).toBe("this-boot");
   expect(sent.at(-1)).toBe(reregistered);
   expect(sent).toHaveLength(3);
 });
 
 test("a failed address update is retried, and reported with both addresses and the reason", async () => {
-  const answers = [() => Promise.reject(new Error("no funds")), mined];
-  const { outcome, sent, waiting } = enrolWith(
+  const responses = [() => Promise.reject(new Error("no funds")), mined];
+  const { outcome, sent, waiting } = startRegistration(
     [registered(former)],
-    () => (answers.shift() ?? mined)(),
+    () => (responses.shift() ?? mined)(),
     { peerEndpoint: moved.peerEndpoint },
   );
   expect(await outcome).toBe("earlier-boot");
   expect(sent).toHaveLength(2);
   const listed = `the chain: the contract lists ${published.peerEndpoint} as PEER_ENDPOINT`;
-  const told = `${listed}, and is told of ${moved.peerEndpoint}`;
+  const updating = `${listed}, and is told of ${moved.peerEndpoint}`;
   const failed = `${listed}, and cannot be told of ${moved.peerEndpoint}: no funds`;
-  expect(waiting).toEqual([told, failed, told, null]);
+  expect(waiting).toEqual([updating, failed, updating, null]);
 });
 
 test("a member warns if TOKEN_ID differs from the token that it registered with", async () => {
@@ -194,7 +203,7 @@ test("a member warns if TOKEN_ID differs from the token that it registered with"
     [1n, 0],
     [2n, 1],
   ] as const) {
-    const { outcome, sent, lines } = enrolWith([registered(former)], mined, { tokenId });
+    const { outcome, sent, lines } = startRegistration([registered(former)], mined, { tokenId });
     expect(await outcome).toBe("earlier-boot");
     expect(sent).toEqual([]);
     expect(lines.filter(({ level }) => level === "warn")).toHaveLength(warnings);

@@ -9,9 +9,9 @@ import { recordingLog } from "../../../support/recorders.ts";
 
 const [first, second] = [bootKey("1b".repeat(32)), bootKey("2b".repeat(32))] as const;
 const never = 600_000;
-const ending: AbortController[] = [];
+const controllers: AbortController[] = [];
 afterEach(() => {
-  for (const one of ending.splice(0)) one.abort();
+  for (const one of controllers.splice(0)) one.abort();
 });
 
 function refusal(key: BootKey): Verdict {
@@ -32,7 +32,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
   const told: (readonly BootKey[])[] = [];
   const { log, lines } = recordingLog();
   const controller = new AbortController();
-  ending.push(controller);
+  controllers.push(controller);
   const reattest = startReattestation({
     verdicts: {
       of: refusal,
@@ -84,23 +84,23 @@ test("a boot that is no longer in use is not kept", async () => {
 });
 
 test("a change of the contract's admission rules triggers verification at once", async () => {
-  const asked: (readonly [bigint, bigint])[] = [];
+  const queriedRanges: (readonly [bigint, bigint])[] = [];
   const { state, told, onBlock } = start({
     policyChanged: async (from, to) => {
-      asked.push([from, to]);
+      queriedRanges.push([from, to]);
       return to === 12n;
     },
   });
   state.listed.delete(first);
-  // The boots were judged by the first view.
+  // The boots were verified against the first view.
   onBlock(9n);
   onBlock(11n);
   onBlock(11n);
-  await expect.poll(() => asked).toEqual([[10n, 11n]]);
+  await expect.poll(() => queriedRanges).toEqual([[10n, 11n]]);
   expect(state.rounds).toBe(0);
   onBlock(12n);
   await expect.poll(() => told).toEqual([[first]]);
-  expect(asked).toEqual([
+  expect(queriedRanges).toEqual([
     [10n, 11n],
     [12n, 12n],
   ]);
@@ -135,12 +135,12 @@ test("a failed verification round keeps the verdicts and is retried", async () =
 });
 
 test("a change that could not be looked up is found with the next blocks", async () => {
-  const asked: (readonly [bigint, bigint])[] = [];
-  let isAway = true;
+  const queriedRanges: (readonly [bigint, bigint])[] = [];
+  let isUnreachable = true;
   const { state, onBlock, lines } = start({
     policyChanged: async (from, to) => {
-      if (isAway) throw new Error("no logs are kept");
-      asked.push([from, to]);
+      if (isUnreachable) throw new Error("no logs are kept");
+      queriedRanges.push([from, to]);
       return from <= 2n;
     },
   });
@@ -148,10 +148,10 @@ test("a change that could not be looked up is found with the next blocks", async
   onBlock(2n);
   await expect.poll(() => lines.map(({ level }) => level)).toEqual(["debug"]);
   expect(state.rounds).toBe(0);
-  isAway = false;
+  isUnreachable = false;
   onBlock(3n);
   await expect.poll(() => state.rounds).toBe(1);
-  expect(asked).toEqual([[2n, 3n]]);
+  expect(queriedRanges).toEqual([[2n, 3n]]);
 });
 
 test("a range with too many blocks to search counts as a change", async () => {

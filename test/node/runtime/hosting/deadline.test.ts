@@ -2,20 +2,20 @@ import { expect, test } from "vitest";
 import { DeadlineError, withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
 
 /** Catches everything that can be caught, which does not help it. */
-function stubborn(): void {
+function loopAndCatch(): void {
   for (;;) {
     try {
       for (;;);
     } catch {
-      // Goes on.
+      // Keep looping.
     } finally {
-      stubborn();
+      loopAndCatch();
     }
   }
 }
 
 test.each([
-  ["a loop without an end", stubborn],
+  ["a loop without an end", loopAndCatch],
   ["a pattern that goes back for ever", () => /^(a+)+$/.test(`${"a".repeat(60)}b`)],
 ])("%s is terminated, and the error has the elapsed time", (_what, run) => {
   expect(() => withDeadline(20, run)).toThrow(DeadlineError);
@@ -26,15 +26,17 @@ test.each([
 
 test("code that finishes in time returns or throws normally, and its promises run later", async () => {
   const steps: string[] = [];
-  const slip = new Error("a slip");
-  const left = withDeadline(60_000, () => Promise.resolve().then(() => steps.push("left behind")));
+  const error = new Error("a slip");
+  const pending = withDeadline(60_000, () =>
+    Promise.resolve().then(() => steps.push("left behind")),
+  );
   steps.push("returned");
   const failing = () => {
-    throw slip;
+    throw error;
   };
-  expect(() => withDeadline(60_000, failing)).toThrow(slip);
+  expect(() => withDeadline(60_000, failing)).toThrow(error);
   expect(withDeadline(60_000, () => undefined)).toBeUndefined();
-  await left;
+  await pending;
   expect(steps).toEqual(["returned", "left behind"]);
 });
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 
 type Deadline = typeof import("../../../../node/src/runtime/hosting/deadline.ts");
-// A copy of the module of its own: other tests in this process have started the thread of theirs.
+// Import a separate copy of the module: other tests in this process have already started the thread of the shared one.
 const copy = new URL("../../../../node/src/runtime/hosting/deadline.ts?rest", import.meta.url);
 const { DeadlineError, withDeadline }: Deadline = await import(copy.href);
 

@@ -34,8 +34,8 @@ const rows = service("rows", { rows: table(z.string()) })
     }
   });
 
-/** A leader and a follower, which knows only what the log says. */
-function leaderWith(deadlineMs: () => number, quotaBytes = Number.POSITIVE_INFINITY) {
+/** A leader, and a follower that only applies the log. */
+function createLeaderAndFollower(deadlineMs: () => number, quotaBytes = Number.POSITIVE_INFINITY) {
   const noted: unknown[] = [];
   const host = createServiceHost({
     url: "http://leader.test",
@@ -53,22 +53,22 @@ function leaderWith(deadlineMs: () => number, quotaBytes = Number.POSITIVE_INFIN
     leader,
     follower,
     noted,
-    carryOut(route: string, body?: string) {
+    execute(route: string, body?: string) {
       const command = toCallCommand(route, { params: {}, query: null, body });
       const request = toRequest(rows, command, { caller: null, idempotencyKey: null });
-      const place = { index, term: term(1), timeMs: 5 };
-      const proposed = leader.propose(encodeRequest(request), place);
+      const position = { index, term: term(1), timeMs: 5 };
+      const proposed = leader.propose(encodeRequest(request), position);
       if (proposed.payload === null) return proposed.fault;
       index += 1;
-      follower.apply({ ...place, payload: proposed.payload });
-      return leader.apply({ ...place, payload: proposed.payload });
+      follower.apply({ ...position, payload: proposed.payload });
+      return leader.apply({ ...position, payload: proposed.payload });
     },
   };
 }
 
 test("a command terminated at any point writes nothing, and later commands still run", () => {
   let ms = 0;
-  const { leader, follower, carryOut } = leaderWith(() => ms);
+  const { leader, follower, execute: carryOut } = createLeaderAndFollower(() => ms);
   for (let at = 1; at <= 40; at += 1) {
     ms = 1 + (at % 20);
     expect(carryOut("POST /endless")).toMatchObject({ code: "command.failed" });
@@ -82,22 +82,22 @@ test("a command terminated at any point writes nothing, and later commands still
 });
 
 test("a full store is not logged or counted as a failure of the service", () => {
-  const { carryOut, noted } = leaderWith(() => 60_000, 1);
+  const { execute: carryOut, noted } = createLeaderAndFollower(() => 60_000, 1);
   const outcomes = ["a", "b"].map((row) => carryOut("POST /row", row));
   expect(JSON.stringify(outcomes[1])).toContain("database space exceeded");
   expect(noted).toEqual([]);
 });
 
 test("a terminated command is logged with its name and duration", () => {
-  const { carryOut, noted } = leaderWith(() => 5);
-  const said = expect.stringMatching(/it was ended after \d+ ms: expected at most 5 ms/);
-  expect(carryOut("POST /endless")).toEqual({ code: "command.failed", reason: said });
-  const failed = { service: "rows", what: "POST /endless", reason: said };
+  const { execute: carryOut, noted } = createLeaderAndFollower(() => 5);
+  const reason = expect.stringMatching(/it was ended after \d+ ms: expected at most 5 ms/);
+  expect(carryOut("POST /endless")).toEqual({ code: "command.failed", reason });
+  const failed = { service: "rows", what: "POST /endless", reason };
   expect(noted).toEqual([["service_failures_total", { service: "rows" }], failed]);
 });
 
 test("the store changes only after a command has finished, so termination cannot corrupt it", () => {
-  const { leader, carryOut } = leaderWith(() => 60_000);
+  const { leader, execute: carryOut } = createLeaderAndFollower(() => 60_000);
   keysWritten = () => leader.store().data.keyCount;
   carryOut("POST /row", "before");
   expect(carryOut("POST /looks")).toMatchObject({ result: "200[2,1]" });
@@ -125,8 +125,8 @@ test("a slow command is reported from its second run on", () => {
 test("time spent off the CPU does not count towards a slow command", () => {
   const { host, warnings } = warningHost();
   host.onTaken("rows", "POST /row", 0);
-  const beganMs = host.nowMs();
+  const startMs = host.nowMs();
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
-  host.onTaken("rows", "POST /row", host.nowMs() - beganMs);
+  host.onTaken("rows", "POST /row", host.nowMs() - startMs);
   expect(warnings).toEqual([]);
 });

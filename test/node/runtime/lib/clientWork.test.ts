@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { createClientWork } from "../../../../node/src/runtime/lib/clientWork.ts";
 import type { Steps } from "../../../../node/src/store/steps.ts";
 
-/** Has its own clock and turns, with 10 ms of work in each. */
-function arrange() {
+/** Creates a scheduler with a fake clock and manual turns, with 10 ms of work in each. */
+function setUp() {
   const done: string[] = [];
   const due: (() => void)[] = [];
   let nowMs = 0;
@@ -12,7 +12,7 @@ function arrange() {
     msMax: 10,
     sliceMs: 2,
     nowMs: () => nowMs,
-    inNextTurn: (goOn) => due.push(goOn),
+    inNextTurn: (resume) => due.push(resume),
   });
   const take = (name: string, ms: number) => {
     nowMs += ms;
@@ -30,17 +30,20 @@ function arrange() {
       }
       return name;
     },
-    /** Ends this turn, and begins the next. @returns what was done in it */
+    /**
+     * Ends this turn, and starts the next.
+     * @returns the work done in the turn that ended
+     */
     turn() {
-      const its = done.splice(0).join("");
+      const completed = done.splice(0).join("");
       due.shift()?.();
-      return its;
+      return completed;
     },
   };
 }
 
 test("work runs synchronously while the turn has time left", () => {
-  const { work, short, long, due, turn } = arrange();
+  const { work, short, long, due, turn } = setUp();
   expect(work.run(short("a", 1))).toBe("a");
   expect(work.runSteps(long("b", 0))).toBe("b");
   expect(due).toEqual([]);
@@ -48,14 +51,14 @@ test("work runs synchronously while the turn has time left", () => {
 });
 
 test("eight tasks that each fill a turn run in eight turns", async () => {
-  const { work, short, turn } = arrange();
+  const { work, short, turn } = setUp();
   const all = [..."12345678"].map((name) => work.run(short(name, 40)));
   expect([..."12345678"].map(turn)).toEqual([..."12345678"]);
   expect(await Promise.all(all)).toEqual([..."12345678"]);
 });
 
 test("long work runs in slices, and short work does not wait for it to finish", async () => {
-  const { work, short, long, turn } = arrange();
+  const { work, short, long, turn } = setUp();
   const first = work.runSteps(long("a", 12));
   const second = work.runSteps(long("b", 12));
   expect(work.run(short("-", 7))).toBe("-");
@@ -68,14 +71,14 @@ test("long work runs in slices, and short work does not wait for it to finish", 
 });
 
 test("long work has a slice of each turn, however much short work there is", () => {
-  const { work, short, long, turn } = arrange();
+  const { work, short, long, turn } = setUp();
   void work.runSteps(long("a", 6));
   for (const name of "12345") void work.run(short(name, 10));
   expect([turn(), turn(), turn()]).toEqual(["aa1", "aa2", "aa3"]);
 });
 
 test("new work in steps runs before work that is known to be long", () => {
-  const { work, short, long, turn } = arrange();
+  const { work, short, long, turn } = setUp();
   void work.runSteps(long("a", 20));
   void work.run(short("1", 10));
   void work.runSteps(long("b", 1));
@@ -83,7 +86,7 @@ test("new work in steps runs before work that is known to be long", () => {
 });
 
 test("an error reaches its caller, and other work continues", async () => {
-  const { work, short, turn } = arrange();
+  const { work, short, turn } = setUp();
   const fail = () => {
     throw new Error("a bug");
   };
@@ -97,7 +100,7 @@ test("an error reaches its caller, and other work continues", async () => {
 });
 
 test("nested work counts as part of the outer work", () => {
-  const { work, short, turn } = arrange();
+  const { work, short, turn } = setUp();
   void work.run(() => {
     short("1", 40)();
     expect(work.run(short("2", 1))).toBe("2");
@@ -110,7 +113,7 @@ const workCount = fc.integer({ min: 2, max: 20 });
 test("long tasks that arrive together finish in order, and the first one early", () => {
   fc.assert(
     fc.property(workCount, fc.integer({ min: 20, max: 200 }), (count, steps) => {
-      const { work, long, due, turn } = arrange();
+      const { work, long, due, turn } = setUp();
       const names = Array.from({ length: count }, (_, at) => String.fromCharCode(97 + at));
       for (const name of names) void work.runSteps(long(name, steps));
       let done = "";
@@ -129,7 +132,7 @@ test("endless work starves neither short work nor other long work", () => {
   const arriving = fc.array(fc.integer({ min: 0, max: 4 }), { minLength: 1, maxLength: 30 });
   fc.assert(
     fc.property(workCount, arriving, (count, shortInTurn) => {
-      const { work, short, long, turn } = arrange();
+      const { work, short, long, turn } = setUp();
       void work.runSteps(long("-", Number.POSITIVE_INFINITY));
       for (let at = 0; at < count; at += 1) void work.runSteps(long("b", 5));
       // All of them have had their first slice after so many turns.

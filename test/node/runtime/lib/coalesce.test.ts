@@ -3,32 +3,32 @@ import { expect, test } from "vitest";
 import { coalesce } from "../../../../node/src/runtime/lib/coalesce.ts";
 
 test("calls of one turn share one piece of work, which begins after all of them", async () => {
-  const happened: string[] = [];
-  const call = coalesce(async () => happened.push("work"));
+  const events: string[] = [];
+  const call = coalesce(async () => events.push("work"));
   const calls = ["one", "two", "three"].map((name) => {
-    happened.push(name);
+    events.push(name);
     return call();
   });
   expect(await Promise.all(calls)).toEqual([4, 4, 4]);
-  expect(happened).toEqual(["one", "two", "three", "work"]);
+  expect(events).toEqual(["one", "two", "three", "work"]);
 });
 
 test("a call that comes once the work has begun does not share it", async () => {
-  const begun: PromiseWithResolvers<number>[] = [];
+  const started: PromiseWithResolvers<number>[] = [];
   const call = coalesce(() => {
     const work = Promise.withResolvers<number>();
-    begun.push(work);
+    started.push(work);
     return work.promise;
   });
   const first = call();
   await nextTurn();
-  expect(begun).toHaveLength(1);
+  expect(started).toHaveLength(1);
   const second = call();
-  begun[0]?.resolve(1);
+  started[0]?.resolve(1);
   expect(await first).toBe(1);
   await nextTurn();
-  expect(begun).toHaveLength(2);
-  begun[1]?.resolve(2);
+  expect(started).toHaveLength(2);
+  started[1]?.resolve(2);
   expect(await second).toBe(2);
 });
 

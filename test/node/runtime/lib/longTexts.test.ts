@@ -12,7 +12,7 @@ import {
 } from "../../../../node/src/store/codec.ts";
 
 test("the native text conversion matches the store's own", () => {
-  const through = (by: TextCodec | null, bytes: Uint8Array, from: number) => {
+  const convertWith = (by: TextCodec | null, bytes: Uint8Array, from: number) => {
     setNativeTextCodec(by);
     const text = decodeLatin1(bytes, from, bytes.length);
     const to = writer();
@@ -23,7 +23,7 @@ test("the native text conversion matches the store's own", () => {
   const bytes = fc.uint8Array({ minLength: 9, maxLength: 3_000 });
   fc.assert(
     fc.property(bytes, fc.nat({ max: 9 }), (each, from) => {
-      expect(through(longTexts, each, from)).toEqual(through(null, each, from));
+      expect(convertWith(longTexts, each, from)).toEqual(convertWith(null, each, from));
     }),
   );
 });

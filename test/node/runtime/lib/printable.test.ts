@@ -10,8 +10,8 @@ test.each([
   ["separates lines in another way", "no\u2028Verified", "no\\u2028Verified"],
   ["turns the text around it", "\u202edeifireV\u2066", "\\u202edeifireV\\u2066"],
   ["is not to be seen", "a\u200bb\u{e0041}", "a\\u200bb\\udb40\\udc41"],
-])("text that %s is escaped", (_, text, shown) => {
-  expect(printable(text)).toBe(shown);
+])("text that %s is escaped", (_, text, escaped) => {
+  expect(printable(text)).toBe(escaped);
 });
 
 test("ordinary text is unchanged", () => {

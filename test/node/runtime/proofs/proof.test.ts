@@ -41,9 +41,12 @@ test("a proof with arbitrary bytes survives a round trip", () => {
 });
 
 test("the text field must match the bytes, and is left out for long values", () => {
-  const saying = (text: string) => ({ ...toProofJson(keyProof), key: { base64: "YQ==", text } });
-  expect(proofSchema.safeParse(saying("a")).success).toBe(true);
-  expect(proofSchema.safeParse(saying("b")).success).toBe(false);
+  const withKeyText = (text: string) => ({
+    ...toProofJson(keyProof),
+    key: { base64: "YQ==", text },
+  });
+  expect(proofSchema.safeParse(withKeyText("a")).success).toBe(true);
+  expect(proofSchema.safeParse(withKeyText("b")).success).toBe(false);
   const long = toBytes("x".repeat(5_000));
   const { key } = toProofJson({ ...keyProof, proof: { ...keyProof.proof, key: long } });
   expect(key).toEqual({ base64: Buffer.from(long).toString("base64") });

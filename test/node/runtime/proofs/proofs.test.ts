@@ -16,25 +16,25 @@ import { makeSalt, sha256Bytes, sha256Chain } from "../../../../node/src/storage
 import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { stateHashFromProof } from "../../../../node/src/store/stateHash.ts";
 import { encodeWrites } from "../../../../node/src/store/writes.ts";
-import { raising, storeOptions } from "../../../support/raising.ts";
+import { createIncrementProposer, storeOptions } from "../../../support/raising.ts";
 import {
-  certificateBy,
-  checkpointOf,
   cluster,
-  logOf,
+  createCheckpoint,
+  createEntries,
+  createTestReplica,
   recoverCheckpointSigner,
-  replicaIn,
-  rosterIn,
+  rosterForSlots,
+  signCertificate,
 } from "../../../support/signedCheckpoints.ts";
 
-const roster = rosterIn([0, 1, 2]);
-const log = logOf(40);
+const roster = rosterForSlots([0, 1, 2]);
+const log = createEntries(40);
 
 /** A node whose store the test writes. It has signed its checkpoints. A pause takes a second. */
 function node(isBuildingTree = () => false) {
   const replicated = createReplicated(storeOptions);
-  const raise = raising();
-  let replica: Replica = replicaIn({ entries: log, certificate: null, roster });
+  const raise = createIncrementProposer();
+  let replica: Replica = createTestReplica({ entries: log, certificate: null, roster });
   let before: Entry | undefined;
   let stateHash: Hash = noHash;
   let nowMs = 0;
@@ -72,9 +72,9 @@ function node(isBuildingTree = () => false) {
     of: async (key: string, check = () => {}) => toProofJson(await proofs.of(toBytes(key), check)),
     stateHash: () => stateHash,
     async certify(hashed = stateHash, slots: readonly number[] = [0, 2]) {
-      const checkpoint: Checkpoint = { ...checkpointOf(log, 30), stateHash: hashed };
-      const certificate = await certificateBy(slots, checkpoint);
-      replica = replicaIn({ entries: log, certificate, roster });
+      const checkpoint: Checkpoint = { ...createCheckpoint(log, 30), stateHash: hashed };
+      const certificate = await signCertificate(slots, checkpoint);
+      replica = createTestReplica({ entries: log, certificate, roster });
     },
     async pass(seconds = 1) {
       for (let second = 0; second < seconds; second += 1) {
@@ -89,7 +89,7 @@ function node(isBuildingTree = () => false) {
 const mark = { kind: "mark" } as const;
 
 /** A command that writes only this key. */
-function putting(key: string) {
+function makePutCommand(key: string) {
   const rest = { value: toBytes("1"), lease: noBytes, salt: makeSalt() };
   const write = { kind: "put", space: "data", key: toBytes(key), ...rest } as const;
   return { kind: "command", payload: encodeWrites([write], sha256Bytes) } as const;
@@ -97,11 +97,11 @@ function putting(key: string) {
 
 test("a proof waits for the next checkpoint only if its own key has changed", async () => {
   const { commit, certify, of, pass } = node();
-  commit(putting("a"), putting("b"), mark, putting("b"));
+  commit(makePutCommand("a"), makePutCommand("b"), mark, makePutCommand("b"));
   await certify();
   expect((await of("a")).held).toMatchObject({ modRevision: 2 });
   const [changed, absent] = [of("b"), of("c")];
-  commit(putting("a"), mark);
+  commit(makePutCommand("a"), mark);
   await certify();
   await pass();
   expect(await changed).toMatchObject({ revision: 5, held: { modRevision: 4, version: 2 } });
@@ -120,8 +120,11 @@ test("a proof is returned at once if nothing has changed since a certified mark"
     checkpoint: { stateHash: `0x${stateHash()}` },
     signatures: [{ slot: 0 }, { slot: 2 }],
   });
-  const shown = Buffer.from(stateHashFromProof(fromProofJson(proof), sha256Bytes) ?? "", "latin1");
-  expect(shown.toString("hex")).toBe(stateHash());
+  const provenHash = Buffer.from(
+    stateHashFromProof(fromProofJson(proof), sha256Bytes) ?? "",
+    "latin1",
+  );
+  expect(provenHash.toString("hex")).toBe(stateHash());
   expect((await of("none")).held).toBeNull();
 });
 
@@ -129,7 +132,7 @@ test("a proof is taken at a mark in the middle of a batch, and returned once tha
   const { commit, raise, certify, of, pass, stateHash } = node();
   commit(raise(1), mark, raise(1));
   await certify();
-  const asked = of(counterKey);
+  const pending = of(counterKey);
   await pass();
   commit(raise(1), mark, raise(1), raise(1));
   const hashed = stateHash();
@@ -137,7 +140,7 @@ test("a proof is taken at a mark in the middle of a batch, and returned once tha
   commit(raise(1), mark, raise(1));
   await certify(hashed);
   await pass();
-  expect(await asked).toMatchObject({
+  expect(await pending).toMatchObject({
     held: { value: { text: "3" } },
     checkpoint: { stateHash: `0x${hashed}` },
   });
@@ -147,9 +150,9 @@ test("a proof times out without a quorum's signatures", async () => {
   const { commit, raise, certify, of, pass } = node();
   commit(raise(1), mark);
   await certify(undefined, [1]);
-  const asked = of(counterKey).catch((error) => error.fault);
+  const pending = of(counterKey).catch((error) => error.fault);
   await pass(10);
-  expect(await asked).toEqual({ code: "proof.unsigned", waitedMs: 10_000 });
+  expect(await pending).toEqual({ code: "proof.unsigned", waitedMs: 10_000 });
 });
 
 test("a proof waits for the Merkle tree, and fails with that reason if it takes too long", async () => {
@@ -160,11 +163,11 @@ test("a proof waits for the Merkle tree, and fails with that reason if it takes 
   const early = of(counterKey).catch((error) => error.message);
   await pass(10);
   expect(await early).toContain("still building its Merkle tree");
-  const asked = of(counterKey);
+  const pending = of(counterKey);
   await pass();
   isBuildingTree = false;
   await pass();
-  expect(await asked).toMatchObject({ held: { value: { text: "1" } } });
+  expect(await pending).toMatchObject({ held: { value: { text: "1" } } });
 });
 
 test("a waiting caller is rejected when the node stops", async () => {
@@ -172,7 +175,7 @@ test("a waiting caller is rejected when the node stops", async () => {
   const stopping = () => {
     throw new Error("stopping");
   };
-  const asked = of(counterKey, stopping).catch((error) => error.message);
+  const pending = of(counterKey, stopping).catch((error) => error.message);
   await pass();
-  expect(await asked).toBe("stopping");
+  expect(await pending).toBe("stopping");
 });

@@ -14,25 +14,25 @@ import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { encodeWrites } from "../../../../node/src/store/writes.ts";
 import { plainPath, sha256 } from "../../../support/plainTree.ts";
 import {
-  addressIn,
-  certificateBy,
-  checkpointOf,
+  addressForSlot,
   cluster,
+  createCheckpoint,
+  createEntries,
+  createTestReplica,
   genesis,
-  hashesOf,
-  logOf,
+  listHashes,
   recoverCheckpointSigner,
-  replicaIn,
-  rosterIn,
+  rosterForSlots,
+  signCertificate,
 } from "../../../support/signedCheckpoints.ts";
 
-const roster = rosterIn([0, 1, 2]);
-const entries = logOf(40);
+const roster = rosterForSlots([0, 1, 2]);
+const entries = createEntries(40);
 const certified = (index: number, slots: readonly number[] = [0, 2]) =>
-  certificateBy(slots, checkpointOf(entries, index));
+  signCertificate(slots, createCheckpoint(entries, index));
 
 /** A node whose replica the test can replace. */
-function nodeWith(first: Replica, recover: RecoverCheckpointSigner = recoverCheckpointSigner) {
+function createNode(first: Replica, recover: RecoverCheckpointSigner = recoverCheckpointSigner) {
   let replica = first;
   const recovered: string[] = [];
   const certificates = createCertificates({
@@ -52,8 +52,8 @@ function nodeWith(first: Replica, recover: RecoverCheckpointSigner = recoverChec
   };
 }
 
-const faultOf = (asked: Promise<unknown>): Promise<unknown> =>
-  asked.then(
+const catchFault = (promise: Promise<unknown>): Promise<unknown> =>
+  promise.then(
     () => "no fault",
     (error) => (error instanceof ClusterError ? error.fault : error),
   );
@@ -62,7 +62,7 @@ const prefixed = (digits: string) => `0x${digits}`;
 
 test("a receipt has the entry, its path, the checkpoint, and its signatures by slot", async () => {
   const certificate = await certified(20, [2, 0]);
-  const node = nodeWith(replicaIn({ entries, certificate, roster }));
+  const node = createNode(createTestReplica({ entries, certificate, roster }));
   const receipt = await node.of(7);
   const { beginning, index, logRoot, stateHash } = certificate.checkpoint;
   expect(receipt).toMatchObject({
@@ -80,22 +80,24 @@ test("a receipt has the entry, its path, the checkpoint, and its signatures by s
       stateHash: prefixed(stateHash),
     },
     signatures: [
-      { slot: 0, wallet: addressIn(0), signature: certificate.signatures[1]?.signature },
-      { slot: 2, wallet: addressIn(2), signature: certificate.signatures[0]?.signature },
+      { slot: 0, wallet: addressForSlot(0), signature: certificate.signatures[1]?.signature },
+      { slot: 2, wallet: addressForSlot(2), signature: certificate.signatures[0]?.signature },
     ],
   });
   expect(receiptSchema.parse(JSON.parse(JSON.stringify(receipt)))).toEqual(receipt);
 });
 
 test("the first entry's previous hash is the zero hash", async () => {
-  const node = nodeWith(replicaIn({ entries, certificate: await certified(20), roster }));
+  const node = createNode(createTestReplica({ entries, certificate: await certified(20), roster }));
   expect((await node.of(1)).prevHash).toBe(prefixed(noHash));
 });
 
 test("every entry's path matches the reference definition, at every log size", async () => {
   for (let size = 1; size <= entries.length; size += 1) {
-    const node = nodeWith(replicaIn({ entries, certificate: await certified(size), roster }));
-    const hashes = hashesOf(entries.slice(0, size));
+    const node = createNode(
+      createTestReplica({ entries, certificate: await certified(size), roster }),
+    );
+    const hashes = listHashes(entries.slice(0, size));
     for (let index = 1; index <= size; index += 1) {
       const { path, entry, prevHash } = await node.of(index);
       expect(path).toEqual(plainPath(index, hashes).map(prefixed));
@@ -105,32 +107,42 @@ test("every entry's path matches the reference definition, at every log size", a
   }
 });
 
-/** Signatures that cost nothing: each is its signer's address. */
-const named: RecoverCheckpointSigner = async (_checkpoint, signature) => memberId(signature);
-const namedBy = (certificate: Omit<Certificate, "signatures">): Certificate => ({
+/** Fake signatures that are cheap to make: each is its signer's address. */
+const recoverFakeSigner: RecoverCheckpointSigner = async (_checkpoint, signature) =>
+  memberId(signature);
+const withFakeSignatures = (certificate: Omit<Certificate, "signatures">): Certificate => ({
   ...certificate,
-  signatures: [0, 1].map((slot) => ({ member: addressIn(slot), signature: addressIn(slot) })),
+  signatures: [0, 1].map((slot) => ({
+    member: addressForSlot(slot),
+    signature: addressForSlot(slot),
+  })),
 });
-const longLog = logOf(70);
+const longLog = createEntries(70);
 
 test("paths stay right while the log grows, is certified further and is compacted", async () => {
-  const spot = fc.nat({ max: 10_000 });
-  const moves = fc.array(fc.record({ further: spot, compacted: spot, asked: fc.array(spot) }), {
-    maxLength: 6,
-  });
+  const offset = fc.nat({ max: 10_000 });
+  const moves = fc.array(
+    fc.record({ further: offset, compacted: offset, asked: fc.array(offset) }),
+    {
+      maxLength: 6,
+    },
+  );
   await fc.assert(
     fc.asyncProperty(moves, async (steps) => {
       let [size, before] = [0, 0];
-      const node = nodeWith(replicaIn({ entries: longLog, certificate: null, roster }), named);
+      const node = createNode(
+        createTestReplica({ entries: longLog, certificate: null, roster }),
+        recoverFakeSigner,
+      );
       for (const { further, compacted, asked } of steps) {
         size += further % (longLog.length - size + 1);
         if (size === 0) continue;
         before += compacted % (size - before + 1);
-        const certificate = namedBy({ checkpoint: checkpointOf(longLog, size) });
-        node.become(replicaIn({ entries: longLog, certificate, roster, before }));
+        const certificate = withFakeSignatures({ checkpoint: createCheckpoint(longLog, size) });
+        node.become(createTestReplica({ entries: longLog, certificate, roster, before }));
         for (const at of asked.map((one) => before + 1 + (one % (size - before + 1)))) {
           if (at > size) continue;
-          const expected = plainPath(at, hashesOf(longLog.slice(0, size)));
+          const expected = plainPath(at, listHashes(longLog.slice(0, size)));
           expect((await node.of(at)).path).toEqual(expected.map(prefixed));
         }
       }
@@ -139,9 +151,9 @@ test("paths stay right while the log grows, is certified further and is compacte
 });
 
 test("further paths under the same certificate need few hashes", async () => {
-  const many = logOf(1_000);
-  const certificate = namedBy({ checkpoint: checkpointOf(many, many.length) });
-  const replica = replicaIn({ entries: many, certificate, roster });
+  const many = createEntries(1_000);
+  const certificate = withFakeSignatures({ checkpoint: createCheckpoint(many, many.length) });
+  const replica = createTestReplica({ entries: many, certificate, roster });
   let hashed = 0;
   const counting: TreeHash = {
     leaf(entryHash) {
@@ -154,7 +166,7 @@ test("further paths under the same certificate need few hashes", async () => {
     },
   };
   const setup = { ...replica.setup, treeHash: counting };
-  const node = nodeWith({ ...replica, setup }, named);
+  const node = createNode({ ...replica, setup }, recoverFakeSigner);
   await node.of(500);
   expect(hashed).toBeGreaterThan(many.length);
   for (const index of [1, 2, 501, 512, 513, 999, 1_000]) {
@@ -165,36 +177,40 @@ test("further paths under the same certificate need few hashes", async () => {
 });
 
 test("an entry beyond the newest certificate has no receipt yet", async () => {
-  const replica = replicaIn({ entries, certificate: await certified(20), roster });
-  expect(await faultOf(nodeWith(replica).of(21))).toEqual(notYet(20));
-  expect(await faultOf(nodeWith(replica).of(41))).toEqual(notYet(20));
-  await expect(nodeWith(replica).of(20)).resolves.toMatchObject({ index: 20 });
+  const replica = createTestReplica({ entries, certificate: await certified(20), roster });
+  expect(await catchFault(createNode(replica).of(21))).toEqual(notYet(20));
+  expect(await catchFault(createNode(replica).of(41))).toEqual(notYet(20));
+  await expect(createNode(replica).of(20)).resolves.toMatchObject({ index: 20 });
 });
 
 test("no receipt is available without a certificate or a view of the contract", async () => {
-  const none = replicaIn({ entries, certificate: null, roster });
-  expect(await faultOf(nodeWith(none).of(1))).toEqual(notYet(0));
-  const blind = replicaIn({ entries, certificate: await certified(20), roster });
-  expect(await faultOf(nodeWith({ ...blind, view: null }).of(1))).toEqual(notYet(0));
+  const none = createTestReplica({ entries, certificate: null, roster });
+  expect(await catchFault(createNode(none).of(1))).toEqual(notYet(0));
+  const withoutView = createTestReplica({ entries, certificate: await certified(20), roster });
+  expect(await catchFault(createNode({ ...withoutView, view: null }).of(1))).toEqual(notYet(0));
 });
 
 test("an entry that was compacted away has no receipt any more", async () => {
-  const node = nodeWith(
-    replicaIn({ entries, certificate: await certified(20), roster, before: 12 }),
+  const node = createNode(
+    createTestReplica({ entries, certificate: await certified(20), roster, before: 12 }),
   );
   const compacted = { code: "receipt.compacted", firstIndex: 13 };
-  expect(await faultOf(node.of(1))).toEqual(compacted);
-  expect(await faultOf(node.of(12))).toEqual(compacted);
+  expect(await catchFault(node.of(1))).toEqual(compacted);
+  expect(await catchFault(node.of(12))).toEqual(compacted);
   await expect(node.of(13)).resolves.toMatchObject({ prevHash: prefixed(entries[11]?.hash ?? "") });
 });
 
 test("a certificate ahead of what is committed here does not hide the one before", async () => {
-  const node = nodeWith(replicaIn({ entries, certificate: await certified(20), roster }));
+  const node = createNode(createTestReplica({ entries, certificate: await certified(20), roster }));
   await node.of(3);
-  node.become(replicaIn({ entries, certificate: await certified(30), roster, commitIndex: 25 }));
+  node.become(
+    createTestReplica({ entries, certificate: await certified(30), roster, commitIndex: 25 }),
+  );
   expect((await node.of(3)).checkpoint.index).toBe(20);
-  expect(await faultOf(node.of(24))).toEqual(notYet(20));
-  node.become(replicaIn({ entries, certificate: await certified(30), roster, commitIndex: 30 }));
+  expect(await catchFault(node.of(24))).toEqual(notYet(20));
+  node.become(
+    createTestReplica({ entries, certificate: await certified(30), roster, commitIndex: 30 }),
+  );
   expect((await node.of(3)).checkpoint.index).toBe(30);
 });
 
@@ -202,60 +218,67 @@ async function forgedBy(slot: number, index: number, slots: readonly number[]) {
   const honest = await certified(index, slots);
   const other = await certified(index - 1, slots);
   const signatures = honest.signatures.map((one, at) =>
-    one.member === addressIn(slot) ? { ...one, ...other.signatures[at] } : one,
+    one.member === addressForSlot(slot) ? { ...one, ...other.signatures[at] } : one,
   );
   return { ...honest, signatures };
 }
 
 test("a signature that its member did not make is left out", async () => {
   const certificate = await forgedBy(1, 20, [0, 1, 2]);
-  const { signatures } = await nodeWith(replicaIn({ entries, certificate, roster })).of(3);
+  const { signatures } = await createNode(createTestReplica({ entries, certificate, roster })).of(
+    3,
+  );
   expect(signatures.map(({ slot }) => slot)).toEqual([0, 2]);
 });
 
 test("a certificate without a quorum of valid signatures is ignored", async () => {
   const short = await forgedBy(1, 20, [0, 1]);
-  const node = nodeWith(replicaIn({ entries, certificate: short, roster }));
-  expect(await faultOf(node.of(3))).toEqual(notYet(0));
-  node.become(replicaIn({ entries, certificate: await certified(10), roster }));
+  const node = createNode(createTestReplica({ entries, certificate: short, roster }));
+  expect(await catchFault(node.of(3))).toEqual(notYet(0));
+  node.become(createTestReplica({ entries, certificate: await certified(10), roster }));
   await node.of(3);
-  node.become(replicaIn({ entries, certificate: short, roster }));
+  node.become(createTestReplica({ entries, certificate: short, roster }));
   expect((await node.of(3)).checkpoint.index).toBe(10);
 });
 
 test("signatures of revoked or removed members do not count", async () => {
   const certificate = await certified(20, [0, 1, 2]);
-  const revoked = replicaIn({ entries, certificate, roster, view: { revoked: [addressIn(1)] } });
-  const { signatures } = await nodeWith(revoked).of(3);
+  const revoked = createTestReplica({
+    entries,
+    certificate,
+    roster,
+    view: { revoked: [addressForSlot(1)] },
+  });
+  const { signatures } = await createNode(revoked).of(3);
   expect(signatures.map(({ slot }) => slot)).toEqual([0, 2]);
 
-  const larger = rosterIn([1, 2, 3, 4]);
-  const changed = replicaIn({ entries, certificate, roster: larger });
-  expect(await faultOf(nodeWith(changed).of(3))).toEqual(notYet(0));
+  const larger = rosterForSlots([1, 2, 3, 4]);
+  const changed = createTestReplica({ entries, certificate, roster: larger });
+  expect(await catchFault(createNode(changed).of(3))).toEqual(notYet(0));
 });
 
 test("a checkpoint from before the last cold start has no receipts", async () => {
   const certificate = await certified(20);
-  const later = replicaIn({
+  const later = createTestReplica({
     entries,
     certificate,
     roster,
     view: { beginnings: [genesis, noHash] },
   });
-  expect(await faultOf(nodeWith(later).of(3))).toEqual(notYet(0));
+  expect(await catchFault(createNode(later).of(3))).toEqual(notYet(0));
 });
 
 test("each signature of a certificate is recovered once", async () => {
-  const node = nodeWith(replicaIn({ entries, certificate: await certified(20), roster }));
+  const node = createNode(createTestReplica({ entries, certificate: await certified(20), roster }));
   await Promise.all([1, 2, 3, 4].map((index) => node.of(index)));
   await node.of(5);
   expect(node.recovered).toHaveLength(2);
 });
 
 test("a certified root that does not match the log throws instead of giving a receipt", async () => {
-  const other = checkpointOf(logOf(19), 19);
-  const certificate = await certificateBy([0, 1], { ...other, index: 20 });
-  const node = nodeWith(replicaIn({ entries, certificate, roster }));
+  const other = createCheckpoint(createEntries(19), 19);
+  const certificate = await signCertificate([0, 1], { ...other, index: 20 });
+  const node = createNode(createTestReplica({ entries, certificate, roster }));
   await expect(node.of(3)).rejects.toThrow(/a quorum signed the root/);
 });
 
@@ -263,10 +286,10 @@ test("an entry that reveals a lease is shown only to callers who may list leases
   const put = { kind: "put", space: "data", salt: makeSalt(), value: toBytes("1") } as const;
   const lock = { ...put, key: toBytes("lock"), lease: toBytes("\0\0\0\0\0\0\0\x07") };
   const payload = encodeWrites([lock], sha256Bytes);
-  const log = logOf(4, { 2: { kind: "command", payload } });
-  const certificate = await certificateBy([0, 2], checkpointOf(log, 4));
-  const { of } = nodeWith(replicaIn({ entries: log, certificate, roster }));
-  expect(await faultOf(of(2, () => false))).toMatchObject({ code: "command.denied" });
+  const log = createEntries(4, { 2: { kind: "command", payload } });
+  const certificate = await signCertificate([0, 2], createCheckpoint(log, 4));
+  const { of } = createNode(createTestReplica({ entries: log, certificate, roster }));
+  expect(await catchFault(of(2, () => false))).toMatchObject({ code: "command.denied" });
   expect(await of(2, (_key, space) => space === "system")).toMatchObject({ index: 2 });
   expect(await of(3, () => false)).toMatchObject({ index: 3 });
 });

@@ -6,12 +6,12 @@ import {
 import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
 import { reportClusterChanges } from "../../../../node/src/runtime/report/clusterChanges.ts";
 import { createElectionLog } from "../../../../node/src/runtime/report/electionLog.ts";
-import { chainViewOf, type ViewOptions } from "../../../support/chainViews.ts";
+import { createChainView, type ViewOptions } from "../../../support/chainViews.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
 const tokens = [1, 2, 3];
 
-function begun(
+function makeMandateEvent(
   mandate: number,
   leader: number,
   reason: MandateEvent["reason"],
@@ -26,17 +26,17 @@ async function follow(history: readonly MandateEvent[] | null, views: readonly V
   const { log } = recordingLog();
   const names = createMemberNames();
   for (const id of [1n, 2n, 3n, 4n]) names.add(id, `node${id}`);
-  let inForce = 0;
+  let currentMandate = 0;
   async function read(): Promise<readonly MandateEvent[]> {
     if (history === null) throw new Error("logs are disabled");
-    return history.filter(({ mandate }) => mandate <= inForce);
+    return history.filter(({ mandate }) => mandate <= currentMandate);
   }
   const mandates = trackMandates(read, names, log);
   const elections = createElectionLog(log, () => 0);
   const namesSettled = () => Promise.resolve();
   const report = reportClusterChanges({ elections, names, namesSettled, mandates });
-  for (const view of views.map(chainViewOf)) {
-    inForce = view.view.mandate;
+  for (const view of views.map(createChainView)) {
+    currentMandate = view.view.mandate;
     names.onView(view);
     mandates.onView(view);
     await report(view);
@@ -45,11 +45,11 @@ async function follow(history: readonly MandateEvent[] | null, views: readonly V
 }
 
 const history = [
-  begun(1, 0, "genesis"),
-  begun(2, 1, "no-confidence", [1, 2]),
-  begun(3, 0, "hand-over"),
-  begun(4, 0, "admit"),
-  { ...begun(5, 0, "remove"), removed: { slot: 1, tokenId: 2n } },
+  makeMandateEvent(1, 0, "genesis"),
+  makeMandateEvent(2, 1, "no-confidence", [1, 2]),
+  makeMandateEvent(3, 0, "hand-over"),
+  makeMandateEvent(4, 0, "admit"),
+  { ...makeMandateEvent(5, 0, "remove"), removed: { slot: 1, tokenId: 2n } },
 ];
 const first = { tokens, mandate: 1, leader: 1 };
 const second = { tokens, mandate: 2, leader: 2 };
@@ -81,7 +81,9 @@ test("members that joined between two reads are counted one by one", async () =>
 });
 
 test("a cold start is reported although the leader stays", async () => {
-  expect(await follow([begun(2, 0, "cold-start")], [first, { ...first, mandate: 2 }])).toEqual([
+  expect(
+    await follow([makeMandateEvent(2, 0, "cold-start")], [first, { ...first, mandate: 2 }]),
+  ).toEqual([
     expect.stringMatching(
       /^new-leader: node1 is the leader again: .* cold start, in transaction 0xa2$/,
     ),

@@ -4,15 +4,19 @@ import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
 import { createLiveReporter } from "../../../../node/src/runtime/report/live.ts";
-import { logOf, replicaIn, rosterIn } from "../../../support/signedCheckpoints.ts";
+import {
+  createEntries,
+  createTestReplica,
+  rosterForSlots,
+} from "../../../support/signedCheckpoints.ts";
 
-const roster = rosterIn([0, 1, 2]);
+const roster = rosterForSlots([0, 1, 2]);
 /** Entry 3 is not a command. The entries are a millisecond apart, and the first is at 1,700,000,000,001. */
-const entries = logOf(10, { 3: { kind: "mark" } });
+const entries = createEntries(10, { 3: { kind: "mark" } });
 const wallMs = 1_700_000_002_000;
 
 /** A node whose chain has an anchor for this index, or none. */
-function nodeAt(anchorIndex: number | null) {
+function createReporter(anchorIndex: number | null) {
   let replica: Replica;
   let nowMs = 10_000;
   const anchor = anchorIndex === null ? null : { index: anchorIndex };
@@ -20,12 +24,12 @@ function nodeAt(anchorIndex: number | null) {
     runner: { replica: () => replica } as Member["runner"],
     isCaughtUp: () => replica.status === "normal",
     replicated: { appliedIndex: () => replica.commitIndex } as Member["replicated"],
-    chainView: () => ({ view: viewOf(replica, anchor), readAtMs: 0 }),
+    chainView: () => ({ view: makeChainView(replica, anchor), readAtMs: 0 }),
     removal: () => null,
     disk: () => ({ ok: true }),
     peers: () => null,
   };
-  const self = { bootKey: replicaOf(0).setup.self.bootKey, endpoint: null, version: "0" };
+  const self = { bootKey: makeReplica(0).setup.self.bootKey, endpoint: null, version: "0" };
   const nodeState = { ...newNodeState({ ...self, startedMs: 0 }), member: member as Member };
   const live = createLiveReporter({
     nodeState,
@@ -34,18 +38,18 @@ function nodeAt(anchorIndex: number | null) {
     loopDelayMs: () => 7,
   });
   return (commitIndex: number, laterMs: number, before = 0) => {
-    replica = replicaOf(commitIndex, before);
+    replica = makeReplica(commitIndex, before);
     nowMs += laterMs;
     return live();
   };
 }
 
-const replicaOf = (commitIndex: number, before = 0): Replica => ({
-  ...replicaIn({ entries, certificate: null, roster, commitIndex, before }),
+const makeReplica = (commitIndex: number, before = 0): Replica => ({
+  ...createTestReplica({ entries, certificate: null, roster, commitIndex, before }),
   status: "normal",
 });
 
-const viewOf = ({ view }: Replica, anchor: object | null): ChainView =>
+const makeChainView = ({ view }: Replica, anchor: object | null): ChainView =>
   ({
     view: { ...view, anchor },
     members: [],
@@ -54,25 +58,25 @@ const viewOf = ({ view }: Replica, anchor: object | null): ChainView =>
   }) as unknown as ChainView;
 
 test("the write rate counts the commands committed since the last report", () => {
-  const look = nodeAt(null);
-  expect(look(1, 0).writesPerSecond).toBeNull();
-  expect(look(5, 1_000).writesPerSecond).toBe(3);
+  const getReport = createReporter(null);
+  expect(getReport(1, 0).writesPerSecond).toBeNull();
+  expect(getReport(5, 1_000).writesPerSecond).toBe(3);
   // Too soon for a new count.
-  expect(look(9, 100).writesPerSecond).toBe(3);
-  expect(look(9, 1_900).writesPerSecond).toBe(2);
-  // Nobody has looked for a long time.
-  expect(look(10, 60_000).writesPerSecond).toBeNull();
+  expect(getReport(9, 100).writesPerSecond).toBe(3);
+  expect(getReport(9, 1_900).writesPerSecond).toBe(2);
+  // No report was requested for a long time.
+  expect(getReport(10, 60_000).writesPerSecond).toBeNull();
 });
 
 test("unanchored entries are those after the anchor, with the age of the first one", () => {
-  expect(nodeAt(null)(8, 0).unanchored).toEqual({ entries: 8, ageMs: 1_999 });
-  expect(nodeAt(5)(8, 0).unanchored).toEqual({ entries: 3, ageMs: 1_994 });
-  expect(nodeAt(8)(8, 0).unanchored).toEqual({ entries: 0, ageMs: 0 });
-  expect(nodeAt(2)(8, 0, 4).unanchored).toEqual({ entries: 6, ageMs: null });
+  expect(createReporter(null)(8, 0).unanchored).toEqual({ entries: 8, ageMs: 1_999 });
+  expect(createReporter(5)(8, 0).unanchored).toEqual({ entries: 3, ageMs: 1_994 });
+  expect(createReporter(8)(8, 0).unanchored).toEqual({ entries: 0, ageMs: 0 });
+  expect(createReporter(2)(8, 0, 4).unanchored).toEqual({ entries: 6, ageMs: null });
 });
 
 test("a node that has just started reports null for everything that it does not know yet", () => {
-  const self = { bootKey: replicaOf(0).setup.self.bootKey, endpoint: null, version: "0" };
+  const self = { bootKey: makeReplica(0).setup.self.bootKey, endpoint: null, version: "0" };
   const nodeState = newNodeState({ ...self, startedMs: 0 });
   const live = createLiveReporter({
     nodeState,

@@ -16,13 +16,18 @@ import {
   memberStatuses,
   peerStatuses,
 } from "../../../../node/src/runtime/report/memberReport.ts";
-import { addressIn, logOf, replicaIn, rosterIn } from "../../../support/signedCheckpoints.ts";
+import {
+  addressForSlot,
+  createEntries,
+  createTestReplica,
+  rosterForSlots,
+} from "../../../support/signedCheckpoints.ts";
 import { appraisal } from "../../transport/support.ts";
 
 const nowMs = 10_000;
-const roster = rosterIn([0, 1, 2, 3]);
-const replica = replicaIn({ entries: logOf(3), certificate: null, roster });
-const keyOf = (slot: number): BootKey => roster.members[slot]?.bootKey ?? expect.unreachable();
+const roster = rosterForSlots([0, 1, 2, 3]);
+const replica = createTestReplica({ entries: createEntries(3), certificate: null, roster });
+const getBootKey = (slot: number): BootKey => roster.members[slot]?.bootKey ?? expect.unreachable();
 
 const records = roster.members.map(
   ({ slot, id, bootKey }): MemberRecord => ({
@@ -40,9 +45,9 @@ const records = roster.members.map(
 
 const proof = {} as BootProof;
 const verdicts = new Map<BootKey, Verdict>([
-  [keyOf(1), { kind: "verified", proof, appraisal, atMs: nowMs - 1_500.4 }],
+  [getBootKey(1), { kind: "verified", proof, appraisal, atMs: nowMs - 1_500.4 }],
   [
-    keyOf(2),
+    getBootKey(2),
     {
       kind: "refused",
       proof,
@@ -65,7 +70,7 @@ const traffic: PeerTraffic = {
 const names = createMemberNames();
 for (const { slot, tokenId } of records) names.add(tokenId, `node${slot + 1}`);
 
-function stationWith(known: NodeState["verdicts"]): NodeState {
+function createNodeState(known: NodeState["verdicts"]): NodeState {
   const block = { number: 5n, hash: "0x", timestampMs: 0 };
   const view: ChainView = {
     view: replica.view ?? expect.unreachable(),
@@ -83,12 +88,12 @@ function stationWith(known: NodeState["verdicts"]): NodeState {
   };
   return {
     dependencies: createDependencies(() => undefined),
-    bootKey: keyOf(0),
+    bootKey: getBootKey(0),
     endpoint: "",
     version: "0",
     startedMs: 0,
     chain: null,
-    identity: { wallet: addressIn(0), instanceId: "ab" },
+    identity: { wallet: addressForSlot(0), instanceId: "ab" },
     member: member as Member,
     verdicts: known,
     mandates: null,
@@ -105,15 +110,15 @@ function stationWith(known: NodeState["verdicts"]): NodeState {
   };
 }
 
-const judging = stationWith({ of: (bootKey) => verdicts.get(bootKey) ?? null });
+const stateWithVerdicts = createNodeState({ of: (bootKey) => verdicts.get(bootKey) ?? null });
 
 test("each member's attestation is this node's verdict on its current boot", () => {
-  const shown = memberStatuses(judging, nowMs)?.map(({ attestation, attested }) => ({
+  const statuses = memberStatuses(stateWithVerdicts, nowMs)?.map(({ attestation, attested }) => ({
     attestation,
     attested,
   }));
   const { composeHash, osImageHash, deviceId, tcbStatus } = appraisal;
-  expect(shown).toEqual([
+  expect(statuses).toEqual([
     { attestation: "self", attested: undefined },
     {
       attestation: "verified",
@@ -125,8 +130,8 @@ test("each member's attestation is this node's verdict on its current boot", () 
 });
 
 test("the attested count includes verified members and this node", () => {
-  expect(attestedCounts(judging, nowMs)).toMatchObject({ attested: 2 });
-  expect(attestedCounts(stationWith(null), nowMs)).toEqual({ attested: 1, refused: 0 });
+  expect(attestedCounts(stateWithVerdicts, nowMs)).toMatchObject({ attested: 2 });
+  expect(attestedCounts(createNodeState(null), nowMs)).toEqual({ attested: 1, refused: 0 });
 });
 
 test("peer traffic is reported for each other member, under its name in the contract", () => {
@@ -137,6 +142,6 @@ test("peer traffic is reported for each other member, under its name in the cont
     endpoint,
     ...traffic,
   }));
-  expect(peerStatuses(judging)).toEqual(others);
-  expect(peerStatuses({ ...judging, member: null })).toBeNull();
+  expect(peerStatuses(stateWithVerdicts)).toEqual(others);
+  expect(peerStatuses({ ...stateWithVerdicts, member: null })).toBeNull();
 });

@@ -15,21 +15,21 @@ import { getHealth, getNodeStatus } from "../../../../node/src/runtime/report/re
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import {
-  addressIn,
-  certificateBy,
-  checkpointOf,
-  logOf,
-  replicaIn,
-  rosterIn,
+  addressForSlot,
+  createCheckpoint,
+  createEntries,
+  createTestReplica,
+  rosterForSlots,
+  signCertificate,
 } from "../../../support/signedCheckpoints.ts";
 
 const nowMs = 10_000;
-const roster = rosterIn([0, 1, 2]);
-const [selfSeat, otherSeat] = roster.members as readonly [Seat, Seat];
-const entries = logOf(10);
-const alone = replicaIn({ entries, certificate: null, roster });
+const roster = rosterForSlots([0, 1, 2]);
+const [selfMember, otherMember] = roster.members as readonly [Seat, Seat];
+const entries = createEntries(10);
+const alone = createTestReplica({ entries, certificate: null, roster });
 
-function recordOf({ slot, id, bootKey }: Seat, revoked = false): MemberRecord {
+function makeRecord({ slot, id, bootKey }: Seat, revoked = false): MemberRecord {
   const peerEndpoint = `127.0.0.1:${9_000 + slot}`;
   const endpoint = `http://127.0.0.1:${8_000 + slot}`;
   const tokenId = BigInt(slot + 1);
@@ -47,16 +47,16 @@ function viewWith(
   return { view: seen, members, pending, owner: "0x", workloads: [], block };
 }
 
-const all = roster.members.map((seat) => recordOf(seat));
+const all = roster.members.map((seat) => makeRecord(seat));
 const others = all.slice(1);
 
 /** The node in slot 0, after it has read these views of the contract. */
-function stationWith(
+function createNodeState(
   replica: Replica,
   views: readonly ChainView[],
   otherVersion: string | null = null,
 ): NodeState {
-  const contractStatus = createContractStatus(addressIn(0));
+  const contractStatus = createContractStatus(addressForSlot(0));
   for (const view of views) contractStatus.record(view, nowMs);
   const names = createMemberNames();
   for (const { tokenId } of all) names.add(tokenId, `node${tokenId}`);
@@ -71,13 +71,13 @@ function stationWith(
   };
   return {
     dependencies: createDependencies(() => undefined),
-    bootKey: selfSeat.bootKey,
+    bootKey: selfMember.bootKey,
     endpoint: "http://127.0.0.1:8081",
     version: "0.1.0",
     startedMs: 0,
     here: null,
     streams: null,
-    identity: { wallet: addressIn(0), instanceId: "ab" },
+    identity: { wallet: addressForSlot(0), instanceId: "ab" },
     chain: {
       id: 31_337,
       contract: "0x",
@@ -103,9 +103,9 @@ function stationWith(
   };
 }
 
-function heard(member: MemberId, commitIndex: number): Peer {
+function makePeer(member: MemberId, commitIndex: number): Peer {
   const at = alone.log.last;
-  const boot = { member, bootKey: otherSeat.bootKey };
+  const boot = { member, bootKey: otherMember.bootKey };
   const gossip = {
     kind: "report",
     clusterVersionMax: 2,
@@ -118,9 +118,9 @@ function heard(member: MemberId, commitIndex: number): Peer {
   return { boot, connected: true, answers: true, heardAwakeMs: nowMs, report };
 }
 
-function hearing(replica: Replica, commitIndex: number): Replica {
-  const peers = new Map([[otherSeat.bootKey, heard(otherSeat.id, commitIndex)]]);
-  const leader = { member: otherSeat.id, bootKey: otherSeat.bootKey };
+function withLeader(replica: Replica, commitIndex: number): Replica {
+  const peers = new Map([[otherMember.bootKey, makePeer(otherMember.id, commitIndex)]]);
+  const leader = { member: otherMember.id, bootKey: otherMember.bootKey };
   const said = { active: true, wasActiveBefore: false };
   const following = {
     term: term(2),
@@ -135,19 +135,19 @@ function hearing(replica: Replica, commitIndex: number): Replica {
   return { ...replica, status: "normal", peers, following };
 }
 
-const reasonOf = (nodeState: NodeState): string => {
+const getHealthReason = (nodeState: NodeState): string => {
   const health = getHealth(nodeState, nowMs);
   return health.ok ? "healthy" : health.reason;
 };
 
 test("the status names the endpoints that disagree about the chain, and none before it is known", () => {
-  const nodeState = stationWith(alone, [viewWith(all)]);
+  const nodeState = createNodeState(alone, [viewWith(all)]);
   expect(getNodeStatus(nodeState, nowMs).chain.disagreeing).toEqual(["rpc 2 (127.0.0.1:8545)"]);
   expect(getNodeStatus({ ...nodeState, chain: null }, nowMs).chain.disagreeing).toEqual([]);
 });
 
 test("status fields are null while unknown, also after a restart", () => {
-  const self = { bootKey: selfSeat.bootKey, endpoint: "", version: "0", startedMs: 0 };
+  const self = { bootKey: selfMember.bootKey, endpoint: "", version: "0", startedMs: 0 };
   expect(getNodeStatus(newNodeState(self), nowMs)).toMatchObject({
     term: null,
     mandate: null,
@@ -160,86 +160,88 @@ test("status fields are null while unknown, also after a restart", () => {
     chain: { id: null, contract: null, block: null, ageMs: null },
   });
   const indexes = (replica: Replica) => {
-    const status = getNodeStatus(stationWith(replica, [viewWith(all)]), nowMs);
+    const status = getNodeStatus(createNodeState(replica, [viewWith(all)]), nowMs);
     return [status.lastIndex, status.commitIndex, status.appliedIndex];
   };
   expect(indexes({ ...alone, commitIndex: 0 })).toEqual([10, null, null]);
-  expect(indexes(hearing(alone, 10))).toEqual([10, 10, 10]);
+  expect(indexes(withLeader(alone, 10))).toEqual([10, 10, 10]);
 });
 
 test("the reported term never decreases, even if an isolated leader sees an earlier one serving", () => {
-  const promised = { term: term(5), leaderBootKey: selfSeat.bootKey };
+  const promised = { term: term(5), leaderBootKey: selfMember.bootKey };
   const termIn = (replica: Replica) =>
-    getNodeStatus(stationWith(replica, [viewWith(all)]), nowMs).term;
-  expect(termIn(hearing(alone, 10))).toBe(2);
-  expect(termIn({ ...hearing(alone, 10), promised })).toBe(5);
+    getNodeStatus(createNodeState(replica, [viewWith(all)]), nowMs).term;
+  expect(termIn(withLeader(alone, 10))).toBe(2);
+  expect(termIn({ ...withLeader(alone, 10), promised })).toBe(5);
 });
 
 test("the lag counts entries that others have committed and this node lacks", () => {
   const lag = (replica: Replica) =>
-    getNodeStatus(stationWith(replica, [viewWith(all)]), nowMs).lagEntries;
+    getNodeStatus(createNodeState(replica, [viewWith(all)]), nowMs).lagEntries;
   expect(lag(alone)).toBeNull();
-  expect(lag(hearing(alone, 1_234))).toBe(1_224);
-  expect(lag(hearing(alone, 9))).toBe(0);
+  expect(lag(withLeader(alone, 1_234))).toBe(1_224);
+  expect(lag(withLeader(alone, 9))).toBe(0);
 });
 
 test("the status names the newest checkpoint and anchor, and null while there is none", async () => {
-  const plain = getNodeStatus(stationWith(alone, [viewWith(all)]), nowMs);
+  const plain = getNodeStatus(createNodeState(alone, [viewWith(all)]), nowMs);
   expect(plain).toMatchObject({ checkpoint: null, anchor: null });
-  const certificate = await certificateBy([0, 1], checkpointOf(entries, 8));
-  const certified = replicaIn({ entries, certificate, roster });
+  const certificate = await signCertificate([0, 1], createCheckpoint(entries, 8));
+  const certified = createTestReplica({ entries, certificate, roster });
   const seen = viewWith(all);
   const { logRoot, beginning } = certificate.checkpoint;
   const anchor = { beginning, index: 5, logRoot };
   const anchored = { ...seen, view: { ...seen.view, anchor } };
-  expect(getNodeStatus(stationWith(certified, [anchored]), nowMs)).toMatchObject({
+  expect(getNodeStatus(createNodeState(certified, [anchored]), nowMs)).toMatchObject({
     checkpoint: { index: 8, beginning },
     anchor: { index: 5 },
   });
 });
 
 test("a member in touch with its leader is healthy and waits for nothing", () => {
-  const nodeState = stationWith(hearing(alone, 10), [viewWith(all)]);
+  const nodeState = createNodeState(withLeader(alone, 10), [viewWith(all)]);
   expect(getHealth(nodeState, nowMs)).toEqual({ ok: true });
   expect(getNodeStatus(nodeState, nowMs)).not.toHaveProperty("waitingFor");
   expect(getNodeStatus(nodeState, nowMs).role).toBe("follower");
 });
 
 test("a pending node reports its lag, and is unhealthy", () => {
-  const pending = viewWith(others, { pending: [recordOf(selfSeat)] });
-  const nodeState = stationWith(hearing(alone, 14), [pending]);
+  const pending = viewWith(others, { pending: [makeRecord(selfMember)] });
+  const nodeState = createNodeState(withLeader(alone, 14), [pending]);
   const status = getNodeStatus(nodeState, nowMs);
   expect(status).toMatchObject({ role: "pending", lagEntries: 4 });
   expect(status.waitingFor).toBe("the leader: it admits this member once it has caught up");
-  expect(reasonOf(nodeState)).toMatch(
+  expect(getHealthReason(nodeState)).toMatch(
     /^pending: it waits for the leader.*; it is 4 entries behind$/,
   );
-  expect(reasonOf(stationWith(alone, [pending]))).toMatch(/not in touch with any member$/);
+  expect(getHealthReason(createNodeState(alone, [pending]))).toMatch(
+    /not in touch with any member$/,
+  );
 });
 
 test("a removed member reports the mandate of its removal, and is unhealthy even if it hears a leader", () => {
-  const nodeState = stationWith(hearing(alone, 10), [
+  const nodeState = createNodeState(withLeader(alone, 10), [
     viewWith(all),
     viewWith(others, { number: 7 }),
   ]);
   const what = "nothing: this member was removed in mandate 7; start it again to register anew";
   expect(getNodeStatus(nodeState, nowMs)).toMatchObject({ role: "unregistered", waitingFor: what });
-  expect(reasonOf(nodeState)).toBe(`unregistered: it waits for ${what}`);
+  expect(getHealthReason(nodeState)).toBe(`unregistered: it waits for ${what}`);
   const later = [viewWith(all), viewWith(others, { number: 7 }), viewWith(others, { number: 8 })];
-  expect(getNodeStatus(stationWith(alone, later), nowMs).waitingFor).toBe(what);
+  expect(getNodeStatus(createNodeState(alone, later), nowMs).waitingFor).toBe(what);
 });
 
 test("a revoked member reports that its wallet cannot register again", () => {
-  const revoked = viewWith([recordOf(selfSeat, true), ...others]);
-  const nodeState = stationWith(alone, [revoked, viewWith(others)]);
+  const revoked = viewWith([makeRecord(selfMember, true), ...others]);
+  const nodeState = createNodeState(alone, [revoked, viewWith(others)]);
   expect(getNodeStatus(nodeState, nowMs).waitingFor).toBe(
     "nothing: this member was revoked, gone by mandate 2; its wallet cannot register again",
   );
 });
 
 test("a registration withdrawn before admission is reported as withdrawn", () => {
-  const views = [viewWith(others, { pending: [recordOf(selfSeat)] }), viewWith(others)];
-  const { waitingFor } = getNodeStatus(stationWith(alone, views), nowMs);
+  const views = [viewWith(others, { pending: [makeRecord(selfMember)] }), viewWith(others)];
+  const { waitingFor } = getNodeStatus(createNodeState(alone, views), nowMs);
   expect(waitingFor).toMatch(
     /this registration was withdrawn before it was admitted, in mandate 2; start/,
   );
@@ -247,40 +249,40 @@ test("a registration withdrawn before admission is reported as withdrawn", () =>
 
 test("a removed member that the contract lists again is no longer reported as removed", () => {
   const views = [viewWith(all), viewWith(others), viewWith(all)];
-  expect(getNodeStatus(stationWith(hearing(alone, 10), views), nowMs)).not.toHaveProperty(
+  expect(getNodeStatus(createNodeState(withLeader(alone, 10), views), nowMs)).not.toHaveProperty(
     "waitingFor",
   );
 });
 
 test("a wallet that was never listed is unregistered, and reports what its registration waits for", () => {
-  const nodeState = stationWith(hearing(alone, 10), [viewWith(others)]);
-  expect(reasonOf(nodeState)).toBe("unregistered: it waits for the contract to list it");
-  const enrolling = { ...nodeState, waitingFor: "a membership token" };
-  expect(reasonOf(enrolling)).toBe("unregistered: it waits for a membership token");
+  const nodeState = createNodeState(withLeader(alone, 10), [viewWith(others)]);
+  expect(getHealthReason(nodeState)).toBe("unregistered: it waits for the contract to list it");
+  const registering = { ...nodeState, waitingFor: "a membership token" };
+  expect(getHealthReason(registering)).toBe("unregistered: it waits for a membership token");
 });
 
 test("a refused cold start names both indexes and what is missing between them", () => {
   const rollback = { anchorIndex: 120, lastIndex: 10 };
   const leadership = { stage: "gathering", rollback } as unknown as Leadership;
-  const nodeState = stationWith({ ...hearing(alone, 10), leadership }, [viewWith(all)]);
+  const nodeState = createNodeState({ ...withLeader(alone, 10), leadership }, [viewWith(all)]);
   const { waitingFor } = getNodeStatus(nodeState, nowMs);
   expect(waitingFor).toBe(
     "an operator: all logs that answered end 110 entries before the anchor at index 120 on the " +
       "chain, the longest at index 10: a rollback; bring back a disk that holds it",
   );
-  expect(reasonOf(nodeState)).toBe(waitingFor);
+  expect(getHealthReason(nodeState)).toBe(waitingFor);
   const forked = { ...leadership, rollback: { anchorIndex: 8, lastIndex: 10 } };
-  expect(reasonOf(stationWith({ ...alone, leadership: forked }, [viewWith(all)]))).toMatch(
-    /up to index 10, has another root at index 8 than the anchor/,
-  );
+  expect(
+    getHealthReason(createNodeState({ ...alone, leadership: forked }, [viewWith(all)])),
+  ).toMatch(/up to index 10, has another root at index 8 than the anchor/);
 });
 
-/** The node in slot 0 with this status, and the nodes in other slots that answer. */
-function outage(status: Status, answering: readonly (readonly [slot: number, status: Status])[]) {
-  const peers = answering.map(([slot, theirs]) => {
+/** The node in slot 0 with this status, and the nodes in other slots that respond. */
+function outage(status: Status, responding: readonly (readonly [slot: number, status: Status])[]) {
+  const peers = responding.map(([slot, peerStatus]) => {
     const { id, bootKey } = roster.members[slot] ?? expect.unreachable();
-    const peer = heard(id, 0);
-    const report = peer.report === null ? null : { ...peer.report, status: theirs };
+    const peer = makePeer(id, 0);
+    const report = peer.report === null ? null : { ...peer.report, status: peerStatus };
     return [bootKey, { ...peer, boot: { member: id, bootKey }, report }] as const;
   });
   return { ...alone, status, awakeMs: nowMs, peers: new Map(peers) };
@@ -291,15 +293,15 @@ test("a node whose cold start waits for damaged disks names them and the remedy,
     [1, "recovering"],
     [2, "recovering"],
   ]);
-  const peer = restarted.peers.get(otherSeat.bootKey) ?? expect.unreachable();
+  const peer = restarted.peers.get(otherMember.bootKey) ?? expect.unreachable();
   const report = { ...(peer.report ?? expect.unreachable()), damageId: "b".repeat(16) };
-  const peers = new Map(restarted.peers).set(otherSeat.bootKey, { ...peer, report });
+  const peers = new Map(restarted.peers).set(otherMember.bootKey, { ...peer, report });
   const replica = { ...restarted, peers, damage: { id: "a".repeat(16), isAccepted: false } };
-  const nodeState = stationWith(replica, [viewWith(all)]);
+  const nodeState = createNodeState(replica, [viewWith(all)]);
 
   const { waitingFor } = getNodeStatus(nodeState, nowMs);
   expect(waitingFor).toMatch(/^an operator: data was lost on .* ACCEPT_DATA_LOSS=a{16},b{16}$/);
-  expect(reasonOf(nodeState)).toContain(waitingFor);
+  expect(getHealthReason(nodeState)).toContain(waitingFor);
   const { log, lines } = recordingLog();
   const { sweep } = createDamagedDisksLog({ log, names: nodeState.names }, () => replica);
   sweep(null);
@@ -308,7 +310,7 @@ test("a node whose cold start waits for damaged disks names them and the remedy,
     { level: "error", sentence: `the cluster waits for ${waitingFor}` },
   ]);
 
-  const withOneDamaged = stationWith({ ...replica, damage: null }, [viewWith(all)]);
+  const withOneDamaged = createNodeState({ ...replica, damage: null }, [viewWith(all)]);
   expect(getNodeStatus(withOneDamaged, nowMs).waitingFor).toBeUndefined();
 });
 
@@ -318,22 +320,22 @@ test("a member that waits for the leader of a cold start names it", () => {
     [2, "recovering"],
   ]);
   const { view, ...rest } = viewWith(all);
-  const cold = { ...rest, view: { ...view, coldMandate: view.mandate, leader: otherSeat.id } };
-  const following = { ...(hearing(alone, 10).following ?? expect.unreachable()), active: false };
+  const cold = { ...rest, view: { ...view, coldMandate: view.mandate, leader: otherMember.id } };
+  const following = { ...(withLeader(alone, 10).following ?? expect.unreachable()), active: false };
   const replica = { ...restarted, following: { ...following, mandate: view.mandate } };
 
-  expect(getNodeStatus(stationWith(replica, [cold]), nowMs).waitingFor).toMatch(
+  expect(getNodeStatus(createNodeState(replica, [cold]), nowMs).waitingFor).toMatch(
     /^node2 \(.*\): it leads the cold start, .* check \/health there$/,
   );
 });
 
 test("a node reports the members that it waits for after an outage, and the remedy", () => {
   const waitingFor = (replica: Replica, view = viewWith(all)) => {
-    const nodeState = stationWith(replica, [view]);
-    const { waitingFor: told } = getNodeStatus(nodeState, nowMs);
-    const added = told === undefined ? "" : `; it waits for ${told}`;
-    expect(reasonOf(nodeState)).toBe(`no active leader is known${added}`);
-    return told;
+    const nodeState = createNodeState(replica, [view]);
+    const { waitingFor: reported } = getNodeStatus(nodeState, nowMs);
+    const added = reported === undefined ? "" : `; it waits for ${reported}`;
+    expect(getHealthReason(nodeState)).toBe(`no active leader is known${added}`);
+    return reported;
   };
   const [, second, third] = all.map(({ slot, endpoint }) => `node${slot + 1} (${endpoint})`);
   const twoOfThree = "of 3 members, 2 have to be in touch";
@@ -376,7 +378,7 @@ test("a node reports the members that it waits for after an outage, and the reme
 
 test("a node without a leader reports a member that uses another protocol version", () => {
   const said = "version 5, expected 6";
-  const nodeState = stationWith(alone, [viewWith(all)], said);
+  const nodeState = createNodeState(alone, [viewWith(all)], said);
   const reason = expect.stringContaining(
     `and for all members to run the same release: one uses another version of the peer protocol (${said})`,
   );
@@ -385,39 +387,43 @@ test("a node without a leader reports a member that uses another protocol versio
 });
 
 test("the status has the names of this node and of the leader, and the id of its own token", () => {
-  expect(getNodeStatus(stationWith(hearing(alone, 10), [viewWith(all)]), nowMs)).toMatchObject({
+  expect(
+    getNodeStatus(createNodeState(withLeader(alone, 10), [viewWith(all)]), nowMs),
+  ).toMatchObject({
     node: { name: "node1", tokenId: "1" },
     leader: { name: "node2" },
   });
-  const pending = viewWith(others, { pending: [recordOf(selfSeat)] });
-  expect(getNodeStatus(stationWith(alone, [pending]), nowMs).node.name).toBe("node1");
-  const unlisted = getNodeStatus(stationWith(alone, [viewWith(others)]), nowMs);
+  const pending = viewWith(others, { pending: [makeRecord(selfMember)] });
+  expect(getNodeStatus(createNodeState(alone, [pending]), nowMs).node.name).toBe("node1");
+  const unlisted = getNodeStatus(createNodeState(alone, [viewWith(others)]), nowMs);
   expect(unlisted.node).toMatchObject({ name: null, tokenId: null });
 });
 
 test("a node without a leader or the chain reports that the election waits for the chain", () => {
   const chainProblem = "the chain cannot be reached: connection refused";
-  const survivor = stationWith(outage("normal", [[1, "normal"]]), [viewWith(all)]);
+  const survivor = createNodeState(outage("normal", [[1, "normal"]]), [viewWith(all)]);
   const waitingFor = `the chain: the election of a leader needs it, but ${chainProblem}`;
   expect(getNodeStatus({ ...survivor, chainProblem }, nowMs).waitingFor).toBe(waitingFor);
-  expect(reasonOf({ ...survivor, chainProblem })).toContain(`it waits for ${waitingFor}`);
-  const follower = stationWith(hearing(alone, 10), [viewWith(all)]);
+  expect(getHealthReason({ ...survivor, chainProblem })).toContain(`it waits for ${waitingFor}`);
+  const follower = createNodeState(withLeader(alone, 10), [viewWith(all)]);
   expect(getNodeStatus({ ...follower, chainProblem }, nowMs)).not.toHaveProperty("waitingFor");
 });
 
 test("a member that has rejoined is recovering and unhealthy until it has applied its log", () => {
-  const rejoined = stationWith({ ...hearing(alone, 10), registered: false }, [viewWith(all)]);
+  const rejoined = createNodeState({ ...withLeader(alone, 10), registered: false }, [
+    viewWith(all),
+  ]);
   const member = { ...(rejoined.member ?? expect.unreachable()), isCaughtUp: () => false };
   const applying = { ...rejoined, member };
-  expect(reasonOf(applying)).toBe("recovering: this boot has not applied its log yet");
+  expect(getHealthReason(applying)).toBe("recovering: this boot has not applied its log yet");
   expect(getNodeStatus(applying, nowMs).role).toBe("recovering");
   expect(getNodeStatus(rejoined, nowMs).role).toBe("follower");
 });
 
 test("a member is unhealthy while it fetches or reads the leader's snapshot", () => {
-  const follower = hearing(alone, 10);
+  const follower = withLeader(alone, 10);
   const healthWith = (change: object) =>
-    getHealth(stationWith({ ...follower, ...change }, [viewWith(all)]), nowMs);
+    getHealth(createNodeState({ ...follower, ...change }, [viewWith(all)]), nowMs);
   const [ahead, applied] = [1, 0].map((by) => ({ at: { index: follower.commitIndex + by } }));
   expect(healthWith({ incoming: ahead, snapshot: applied })).toEqual({
     ok: false,
@@ -432,7 +438,7 @@ test("a member is unhealthy while it fetches or reads the leader's snapshot", ()
 
 test("a member whose disk completes no write is unhealthy, though no write has failed", () => {
   const diskWaitMs = 7 * alone.setup.suspectAfterMs;
-  expect(getHealth(stationWith({ ...alone, diskWaitMs }, [viewWith(all)]), nowMs)).toEqual({
+  expect(getHealth(createNodeState({ ...alone, diskWaitMs }, [viewWith(all)]), nowMs)).toEqual({
     ok: false,
     reason: `the disk has completed no write for ${diskWaitMs / 1_000} s`,
   });

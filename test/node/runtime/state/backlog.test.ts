@@ -14,7 +14,7 @@ const snapshotAt = (index: number): Snapshot => ({
 });
 
 /** A snapshot is being read until the test sets the result in `readable`. */
-function open() {
+function setUp() {
   const [happened, readable] = [[] as string[], new Map<number, boolean>()];
   function* read({ at }: Snapshot): Steps<boolean> {
     while (!readable.has(at.index)) yield;
@@ -36,7 +36,7 @@ function open() {
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
 test("entries committed while a snapshot is read are applied after it, in order", async () => {
-  const { backlog, add, happened, readable } = open();
+  const { backlog, add, happened, readable } = setUp();
   const restored = backlog.restore(snapshotAt(5));
   add("6");
   add("7");
@@ -49,7 +49,7 @@ test("entries committed while a snapshot is read are applied after it, in order"
 });
 
 test("a later snapshot replaces the one being read, and the work queued behind it", async () => {
-  const { backlog, add, happened, readable } = open();
+  const { backlog, add, happened, readable } = setUp();
   void backlog.restore(snapshotAt(5));
   add("6");
   const later = backlog.restore(snapshotAt(9));
@@ -61,7 +61,7 @@ test("a later snapshot replaces the one being read, and the work queued behind i
 });
 
 test("an unreadable snapshot rejects, and nothing is applied after it", async () => {
-  const { backlog, add, happened, readable } = open();
+  const { backlog, add, happened, readable } = setUp();
   readable.set(5, false);
   await expect(backlog.restore(snapshotAt(5))).rejects.toThrow("the snapshot at index 5");
   add("6");
@@ -70,7 +70,7 @@ test("an unreadable snapshot rejects, and nothing is applied after it", async ()
 });
 
 test("long work runs over several turns, and later work waits for it", async () => {
-  const { backlog, add, happened } = open();
+  const { backlog, add, happened } = setUp();
   add("5", 3);
   add("6");
   expect(happened).toEqual(["some of 5"]);

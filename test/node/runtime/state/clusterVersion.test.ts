@@ -7,24 +7,24 @@ import {
 } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { createLookup } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
-import { payloadOf, storeOptions } from "../../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../../support/raising.ts";
 import { a, b, c } from "../../consensus/boots.ts";
 import {
-  hear,
+  makeReport,
+  makeRoster,
+  makeView,
+  receive,
   registered,
-  reportOf,
-  rosterOfBoots,
-  takeAll,
-  viewOf,
+  stepAll,
 } from "../../consensus/support.ts";
 
 const leading = { ...a, term: term(1), mandate: 1 as Mandate, isSelf: true };
 
 test("5.10 the cluster version is raised once every member reports support for the next one", () => {
   const machine = createStateMachine(storeOptions);
-  const asked: Uint8Array[] = [];
+  const proposals: Uint8Array[] = [];
   let nowMs = 0;
-  let replica = registered(a, viewOf(rosterOfBoots([a, b, c]), 1, a), [b, c]);
+  let replica = registered(a, makeView(makeRoster([a, b, c]), 1, a), [b, c]);
   const raiser = createVersionRaiser({
     replica: () => replica,
     replicated: () => ({
@@ -32,31 +32,31 @@ test("5.10 the cluster version is raised once every member reports support for t
         read(machine.store(), machine.committed(), createLookup(machine.store(), 1e9)),
     }),
     nowMs: () => nowMs,
-    propose: (request) => void asked.push(request),
+    propose: (request) => void proposals.push(request),
   });
-  const hearVersion = (from: typeof b, clusterVersionMax: number) => {
-    replica = takeAll(replica, [hear(from, reportOf(1, { clusterVersionMax }))]).replica;
+  const receiveVersion = (from: typeof b, clusterVersionMax: number) => {
+    replica = stepAll(replica, [receive(from, makeReport(1, { clusterVersionMax }))]).replica;
     nowMs += 2_000;
     raiser.sweep(leading);
   };
-  hearVersion(b, 2);
-  hearVersion(c, 1);
-  expect(asked).toEqual([]);
-  const disconnected = takeAll(replica, [{ kind: "disconnected", boot: b }]).replica;
-  const whole = replica;
+  receiveVersion(b, 2);
+  receiveVersion(c, 1);
+  expect(proposals).toEqual([]);
+  const disconnected = stepAll(replica, [{ kind: "disconnected", boot: b }]).replica;
+  const connected = replica;
   replica = disconnected;
-  hearVersion(c, 2);
-  expect(asked).toEqual([]);
-  replica = whole;
-  hearVersion(c, 2);
+  receiveVersion(c, 2);
+  expect(proposals).toEqual([]);
+  replica = connected;
+  receiveVersion(c, 2);
   raiser.sweep(leading);
-  expect(asked).toEqual([encodeRaiseVersion(2)]);
+  expect(proposals).toEqual([encodeRaiseVersion(2)]);
 
-  const place = { index: 1, term: term(1), timeMs: 0 };
-  const payload = payloadOf(machine.propose(asked[0] ?? expect.unreachable(), place));
-  machine.apply({ ...place, payload });
+  const position = { index: 1, term: term(1), timeMs: 0 };
+  const payload = requirePayload(machine.propose(proposals[0] ?? expect.unreachable(), position));
+  machine.apply({ ...position, payload });
   expect(readClusterVersion(machine.store())).toBe(2);
-  hearVersion(c, 2);
+  receiveVersion(c, 2);
   raiser.sweep({ ...leading, isSelf: false });
-  expect(asked).toHaveLength(1);
+  expect(proposals).toHaveLength(1);
 });

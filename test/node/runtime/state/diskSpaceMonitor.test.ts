@@ -1,19 +1,19 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { createDiskSpaceMonitor } from "../../../../node/src/runtime/state/diskSpaceMonitor.ts";
-import { bootOf } from "../../consensus/support.ts";
-import { notingLog } from "../../storage/sample.ts";
+import { makeBoot } from "../../consensus/support.ts";
+import { createRecordingLog } from "../../storage/sample.ts";
 
 function start(own: boolean, others: (boolean | null)[]) {
   let nowMs = 0;
-  const boots = others.map((_, slot) => bootOf(slot));
+  const boots = others.map((_, slot) => makeBoot(slot));
   const hasOwnRoom = vi.fn(async () => own);
   const room = createDiskSpaceMonitor({
     others: () => boots,
     hasOwnRoom,
     hasRoom: async (boot) => others[boots.indexOf(boot)] ?? null,
     nowMs: () => nowMs,
-    log: notingLog().log,
+    log: createRecordingLog().log,
   });
   async function passSecond(): Promise<void> {
     nowMs += 1_000;

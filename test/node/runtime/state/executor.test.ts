@@ -17,20 +17,20 @@ import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
 import { visitKeys } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import type { Moment, Store } from "../../../../node/src/store/store.ts";
-import { payloadOf, storeOptions } from "../../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../../support/raising.ts";
 
 const options = { ...storeOptions, makeSalt: () => toBytes("s".repeat(16)) };
 const keyCount = 5_000;
 const lease = 7n;
 const keyAt = (number: number) => toBytes(`k${String(number).padStart(5, "0")}`);
 
-function requestOf<Value>(service: string, message: Message<Value>, value: Partial<Value>) {
+function makeRequest<Value>(service: string, message: Message<Value>, value: Partial<Value>) {
   const command = encodeText(message, create(message, value));
   return encodeRequest({ caller: null, service: `etcd/${service}`, idempotencyKey: null, command });
 }
 
-const txnOf = (...ops: Partial<schema.RequestOp>[]) =>
-  requestOf("txn", schema.txnRequest, { success: ops.map((op) => create(schema.requestOp, op)) });
+const makeTxn = (...ops: Partial<schema.RequestOp>[]) =>
+  makeRequest("txn", schema.txnRequest, { success: ops.map((op) => create(schema.requestOp, op)) });
 const put = (number: number, onLease = 0n) => ({
   request_put: create(schema.putRequest, { key: keyAt(number), lease: onLease }),
 });
@@ -41,32 +41,35 @@ const deletion = (from: number, to: number, prev_kv = false) => ({
     prev_kv,
   }),
 });
-const revocation = requestOf("lease-revoke", schema.leaseRevokeRequest, { ID: lease });
+const revocation = makeRequest("lease-revoke", schema.leaseRevokeRequest, { ID: lease });
 const large = { key: toBytes("large"), value: toBytes("v".repeat(100_000)) };
 const readLarge = { request_range: create(schema.rangeRequest, { key: large.key }) };
-/** Deletes keys, and is refused afterwards, because its answer is too large. */
-const tooMuchRead = (from: number, to: number) =>
-  txnOf(deletion(from, to), ...Array.from({ length: 80 }, () => readLarge));
+/** Deletes keys, and is refused afterwards, because its response is too large. */
+const makeOversizedTxn = (from: number, to: number) =>
+  makeTxn(deletion(from, to), ...Array.from({ length: 80 }, () => readLarge));
 
 /** A machine with `count` keys. Those that `isLeased` picks are on one lease. */
-function filled(count: number, isLeased: (number: number) => boolean) {
+function createFilledMachine(count: number, isLeased: (number: number) => boolean) {
   const machine = createStateMachine(options);
   let index = 0;
   const run = (request: Uint8Array) => {
     index += 1;
-    const place = { index, term: term(1), timeMs: 0 };
-    return machine.apply({ ...place, payload: payloadOf(machine.propose(request, place)) });
+    const position = { index, term: term(1), timeMs: 0 };
+    return machine.apply({
+      ...position,
+      payload: requirePayload(machine.propose(request, position)),
+    });
   };
-  run(requestOf("lease-grant", schema.leaseGrantRequest, { ID: lease, TTL: 60 }));
-  run(txnOf({ request_put: create(schema.putRequest, large) }));
+  run(makeRequest("lease-grant", schema.leaseGrantRequest, { ID: lease, TTL: 60 }));
+  run(makeTxn({ request_put: create(schema.putRequest, large) }));
   for (let from = 0; from < count; from += 125) {
     const numbers = Array.from({ length: 125 }, (_, at) => from + at);
-    run(txnOf(...numbers.map((number) => put(number, isLeased(number) ? lease : 0n))));
+    run(makeTxn(...numbers.map((number) => put(number, isLeased(number) ? lease : 0n))));
   }
   return { machine, run };
 }
 
-const state = finish(filled(keyCount, (number) => number % 3 === 0).machine.capture());
+const state = finish(createFilledMachine(keyCount, (number) => number % 3 === 0).machine.capture());
 const firstIndex = 1_000;
 
 function restored(): StateMachine {
@@ -75,7 +78,7 @@ function restored(): StateMachine {
   return machine;
 }
 
-function keysIn({ data }: Store, at: Moment): number {
+function countKeys({ data }: Store, at: Moment): number {
   let count = 0;
   visitKeys(data, prefixInterval(toBytes("k")), at.data, () => {
     count += 1;
@@ -85,7 +88,7 @@ function keysIn({ data }: Store, at: Moment): number {
 }
 
 /** A leader whose turns are over after a single step. */
-function hurriedLeader() {
+function createSingleStepLeader() {
   const machine = restored();
   const execute = createExecutor(machine, 0);
   const log = { index: firstIndex, term: 2 };
@@ -135,13 +138,13 @@ test("a request that waits for the disk is put back, and takes no step until its
 });
 
 test("a large deletion takes many turns, in which readers see all of its keys", () => {
-  const { machine, turn } = hurriedLeader();
-  const request = txnOf(deletion(0, keyCount));
+  const { machine, turn } = createSingleStepLeader();
+  const request = makeTxn(deletion(0, keyCount));
   let [entry, turns] = [turn(1, request), 1];
   for (; entry === null; entry = turn(1, request)) {
     turns += 1;
-    expect(keysIn(machine.store(), machine.committed())).toBe(keyCount);
-    expect(machine.readWithEntries([], keysIn)).toBe(keyCount);
+    expect(countKeys(machine.store(), machine.committed())).toBe(keyCount);
+    expect(machine.readWithEntries([], countKeys)).toBe(keyCount);
   }
   expect(turns).toBeGreaterThan(3);
 
@@ -149,10 +152,10 @@ test("a large deletion takes many turns, in which readers see all of its keys", 
   const steps = follower.applyInSteps(entry);
   let stepCount = 0;
   for (; steps.next().done !== true; stepCount += 1) {
-    expect(follower.readWithEntries([entry], keysIn)).toBe(keyCount);
+    expect(follower.readWithEntries([entry], countKeys)).toBe(keyCount);
   }
   expect(stepCount).toBeGreaterThan(3);
-  expect(keysIn(follower.store(), follower.committed())).toBe(0);
+  expect(countKeys(follower.store(), follower.committed())).toBe(0);
 
   const outcome = machine.apply(entry);
   if (outcome?.kind !== "applied") return expect.fail("expected an answer");
@@ -162,9 +165,9 @@ test("a large deletion takes many turns, in which readers see all of its keys", 
 
 const number = fc.nat(keyCount);
 const requests = fc.oneof(
-  fc.tuple(number, number, fc.boolean()).map((each) => txnOf(deletion(...each))),
-  fc.tuple(fc.nat(500), number).map((each) => tooMuchRead(...each)),
-  number.map((at) => txnOf(put(at))),
+  fc.tuple(number, number, fc.boolean()).map((each) => makeTxn(deletion(...each))),
+  fc.tuple(fc.nat(500), number).map((each) => makeOversizedTxn(...each)),
+  number.map((at) => makeTxn(put(at))),
   fc.constant(revocation),
 );
 /** What happens between the first turns of a request. */
@@ -176,16 +179,16 @@ const interruptions = fc.array(
 test("an interrupted request has the same effect as an uninterrupted one, or none", () => {
   const schedules = fc.array(fc.tuple(requests, interruptions), { maxLength: 6 });
   const property = fc.property(schedules, (schedule) => {
-    const { machine, log, turn } = hurriedLeader();
+    const { machine, log, turn } = createSingleStepLeader();
     const [reference, follower] = [restored(), restored()];
     const uncommitted: { readonly request: Uint8Array; readonly entry: CommandEntry }[] = [];
 
     function commit(): void {
       for (const { request, entry } of uncommitted.splice(0)) {
-        const { payload, ...place } = entry;
-        expect(Buffer.from(payloadOf(reference.propose(request, place))).equals(payload)).toBe(
-          true,
-        );
+        const { payload, ...position } = entry;
+        expect(
+          Buffer.from(requirePayload(reference.propose(request, position))).equals(payload),
+        ).toBe(true);
         expect(machine.apply(entry)).toEqual(reference.apply(entry));
         follower.apply(entry);
       }
@@ -213,13 +216,13 @@ test("an interrupted request has the same effect as an uninterrupted one, or non
 
 test("a lease with more keys than one entry can delete is revoked in several, and stays ended", () => {
   const count = 70_000;
-  const { machine, run } = filled(count, () => true);
+  const { machine, run } = createFilledMachine(count, () => true);
   expect(run(revocation)).toMatchObject({ kind: "applied" });
-  expect(keysIn(machine.store(), machine.committed())).toBe(count - 50_000);
-  const renewed = run(requestOf("lease-keep-alive", schema.leaseKeepAliveRequest, { ID: lease }));
+  expect(countKeys(machine.store(), machine.committed())).toBe(count - 50_000);
+  const renewed = run(makeRequest("lease-keep-alive", schema.leaseKeepAliveRequest, { ID: lease }));
   if (renewed?.kind !== "applied") return expect.fail("expected an answer");
   expect(decode(schema.leaseKeepAliveResponse, Buffer.from(renewed.result, "latin1")).TTL).toBe(0);
-  expect(run(txnOf(put(count, lease)))).toMatchObject({ kind: "refused" });
+  expect(run(makeTxn(put(count, lease)))).toMatchObject({ kind: "refused" });
   expect(run(revocation)).toMatchObject({ kind: "applied" });
-  expect(keysIn(machine.store(), machine.committed())).toBe(0);
+  expect(countKeys(machine.store(), machine.committed())).toBe(0);
 });

@@ -26,7 +26,7 @@ function createWorld(): World {
   return { log: [], realMs: 0, term: 0 };
 }
 
-function requestOf(name: string, command: string, caller: string | null = "root"): Request {
+function makeRequest(name: string, command: string, caller: string | null = "root"): Request {
   return { caller, service: `etcd/${name}`, idempotencyKey: null, command };
 }
 
@@ -34,7 +34,7 @@ function requestOf(name: string, command: string, caller: string | null = "root"
 function startLeader(world: World) {
   world.term += 1;
   const own = { ...a, term: term(world.term), mandate: mandate(world.term), isSelf: true };
-  const outside = { rootPassword: world.rootPassword ?? null };
+  const externalAuth = { rootPassword: world.rootPassword ?? null };
   const startedMs = world.realMs;
   const counts = { rounds: 0, reads: 0 };
   const proposed: Uint8Array[] = [];
@@ -44,13 +44,13 @@ function startLeader(world: World) {
     nowMs: () => world.realMs - startedMs,
     propose: (request) => void proposed.push(request),
   });
-  const machine = createStateMachine({ ...storeOptions, ...outside, leaseTimes: clock });
+  const machine = createStateMachine({ ...storeOptions, ...externalAuth, leaseTimes: clock });
   for (const entry of world.log) machine.apply(entry);
 
   function read<Value>(reading: StoreReader<Value>): Value {
     counts.reads += 1;
     const [store, at] = [machine.store(), machine.committed()];
-    return reading(store, at, withExternalAuth(createLookup(store, at.system), outside));
+    return reading(store, at, withExternalAuth(createLookup(store, at.system), externalAuth));
   }
 
   function requireQuorum(): void {
@@ -60,10 +60,10 @@ function startLeader(world: World) {
   /** Executes a request. @returns a function that commits it */
   function begin(request: Request) {
     requireQuorum();
-    const place = { index: world.log.length + 1, term: own.term, timeMs: 0 };
-    const made = machine.propose(request, place);
-    if (made.payload === null) throw new CallError(made.fault, made.fault.code);
-    const entry = { ...place, payload: made.payload };
+    const position = { index: world.log.length + 1, term: own.term, timeMs: 0 };
+    const proposal = machine.propose(request, position);
+    if (proposal.payload === null) throw new CallError(proposal.fault, proposal.fault.code);
+    const entry = { ...position, payload: proposal.payload };
     world.log.push(entry);
     return () => {
       const outcome = machine.apply(entry);
@@ -88,15 +88,15 @@ function startLeader(world: World) {
     begin,
     execute,
     grant: (ID: bigint, TTL: number) =>
-      begin(requestOf("lease-grant", encodeText(schema.leaseGrantRequest, { ID, TTL })))(),
+      begin(makeRequest("lease-grant", encodeText(schema.leaseGrantRequest, { ID, TTL })))(),
     async keepAlive(ID: bigint): Promise<number> {
       const command = encodeText(schema.leaseKeepAliveRequest, { ID });
-      const { result } = await execute(requestOf("lease-keep-alive", command));
+      const { result } = await execute(makeRequest("lease-keep-alive", command));
       return decode(schema.leaseKeepAliveResponse, encodeLatin1(result)).TTL;
     },
     async timeToLive(ID: bigint, caller: string | null = "root") {
       const command = encodeText(schema.leaseTimeToLiveRequest, { ID, keys: true });
-      const { result } = await execute(requestOf("lease-time-to-live", command, caller));
+      const { result } = await execute(makeRequest("lease-time-to-live", command, caller));
       return decode(schema.leaseTimeToLiveResponse, encodeLatin1(result));
     },
     pass(seconds: number): void {
@@ -115,7 +115,7 @@ function putOn(lease: bigint, keys: readonly string[]): Request {
       request_put: create(schema.putRequest, { key: toBytes(key), lease }),
     }),
   );
-  return requestOf("txn", encodeText(schema.txnRequest, create(schema.txnRequest, { success })));
+  return makeRequest("txn", encodeText(schema.txnRequest, create(schema.txnRequest, { success })));
 }
 
 const idsUpTo = (count: number) => Array.from({ length: count }, (_, at) => BigInt(at + 1));
@@ -177,7 +177,7 @@ test.each([
   const { grant, begin, keepAlive } = startLeader(world);
   grant(7n, 10);
   world.realMs += seconds * 1_000;
-  begin(requestOf(name, encodeText(schema.leaseRevokeRequest, { ID: 7n })));
+  begin(makeRequest(name, encodeText(schema.leaseRevokeRequest, { ID: 7n })));
   expect(await keepAlive(7n)).toBe(0);
 });
 
@@ -192,7 +192,7 @@ test("a keep-alive after a lease's end goes through the log, because the expiry 
 
 test("a keep-alive waits for a grant that is not committed yet", async () => {
   const { begin, keepAlive, counts } = startLeader(createWorld());
-  begin(requestOf("lease-grant", encodeText(schema.leaseGrantRequest, { ID: 7n, TTL: 10 })));
+  begin(makeRequest("lease-grant", encodeText(schema.leaseGrantRequest, { ID: 7n, TTL: 10 })));
   await keepAlive(7n);
   expect(counts.rounds).toBe(0);
 });

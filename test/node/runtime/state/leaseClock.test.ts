@@ -18,7 +18,7 @@ import {
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
-import { payloadOf, storeOptions } from "../../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../../support/raising.ts";
 
 const ID = 7n;
 const TTL = 10;
@@ -28,11 +28,11 @@ function leadingIn(inTerm: number): ServingLeader {
   return { ...boot, term: term(inTerm), mandate: inTerm as Mandate, isSelf: true };
 }
 
-/** A leader whose store has one lease, of 10 s. The clock's requests wait until `carryOut`. */
+/** A leader whose store has one lease, of 10 s. The clock's proposals wait until `executeProposals`. */
 function leader() {
   let seconds = 0;
   let index = 0;
-  const asked: Uint8Array[] = [];
+  const proposals: Uint8Array[] = [];
   const clock = createLeaseClock({
     replicated: () => ({
       read: (read) =>
@@ -40,16 +40,19 @@ function leader() {
     }),
     isTermApplied: () => true,
     nowMs: () => seconds * 1_000,
-    propose: (request) => void asked.push(request),
+    propose: (request) => void proposals.push(request),
   });
   const machine = createStateMachine({ ...storeOptions, leaseTimes: clock });
-  const carryOut = (request: Uint8Array) => {
+  const execute = (request: Uint8Array) => {
     index += 1;
-    const place = { index, term: term(1), timeMs: 0 };
-    return machine.apply({ ...place, payload: payloadOf(machine.propose(request, place)) });
+    const position = { index, term: term(1), timeMs: 0 };
+    return machine.apply({
+      ...position,
+      payload: requirePayload(machine.propose(request, position)),
+    });
   };
-  const ask = (service: string, command: Uint8Array) =>
-    carryOut(
+  const sendCommand = (service: string, command: Uint8Array) =>
+    execute(
       encodeRequest({
         caller: null,
         service,
@@ -59,28 +62,35 @@ function leader() {
     );
   const keepAlive = () => {
     const request = create(leaseKeepAliveRequest, { ID });
-    const outcome = ask("etcd/lease-keep-alive", encode(leaseKeepAliveRequest, request));
+    const outcome = sendCommand("etcd/lease-keep-alive", encode(leaseKeepAliveRequest, request));
     if (outcome?.kind !== "applied") return expect.fail("expected an answer");
     return decode(leaseKeepAliveResponse, Buffer.from(outcome.result, "latin1")).TTL;
   };
-  const grant = (TTL: number) => ask("etcd/lease-grant", encode(leaseGrantRequest, { ID, TTL }));
+  const grant = (TTL: number) =>
+    sendCommand("etcd/lease-grant", encode(leaseGrantRequest, { ID, TTL }));
   grant(TTL);
   clock.sweep(leadingIn(1));
   return {
     clock,
     grant,
-    revoke: () => ask("etcd/lease-revoke", encode(leaseRevokeRequest, { ID })),
+    revoke: () => sendCommand("etcd/lease-revoke", encode(leaseRevokeRequest, { ID })),
     keepAlive,
-    asked: () => asked.length,
+    proposalCount: () => proposals.length,
     pass(more: number) {
       seconds += more;
     },
-    carryOutAsked: () => asked.splice(0).forEach(carryOut),
+    executeProposals: () => proposals.splice(0).forEach(execute),
   };
 }
 
 test("a lease ends once its time is over, and not before", () => {
-  const { clock, keepAlive, asked, pass, carryOutAsked } = leader();
+  const {
+    clock,
+    keepAlive,
+    proposalCount: asked,
+    pass,
+    executeProposals: carryOutAsked,
+  } = leader();
   pass(9);
   expect(keepAlive()).toBe(TTL);
   pass(9);
@@ -94,7 +104,7 @@ test("a lease ends once its time is over, and not before", () => {
 });
 
 test("a lease survives if it is renewed before its revocation is executed", () => {
-  const { clock, keepAlive, pass, carryOutAsked } = leader();
+  const { clock, keepAlive, pass, executeProposals: carryOutAsked } = leader();
   pass(10);
   clock.sweep(leadingIn(1));
   expect(keepAlive()).toBe(TTL);
@@ -103,7 +113,7 @@ test("a lease survives if it is renewed before its revocation is executed", () =
 });
 
 test("a lost revocation is proposed again", () => {
-  const { clock, asked, pass } = leader();
+  const { clock, proposalCount: asked, pass } = leader();
   pass(10);
   for (const _ of [1, 2]) clock.sweep(leadingIn(1));
   expect(asked()).toBe(1);
@@ -113,7 +123,7 @@ test("a lost revocation is proposed again", () => {
 });
 
 test("a short lease gets its full TTL again in each new term", () => {
-  const { clock, asked, pass } = leader();
+  const { clock, proposalCount: asked, pass } = leader();
   pass(9);
   clock.sweep(leadingIn(3));
   pass(9);
@@ -125,7 +135,7 @@ test("a short lease gets its full TTL again in each new term", () => {
 });
 
 test("a lease that is granted again under the same id has its own time", () => {
-  const { clock, grant, revoke, keepAlive, pass, carryOutAsked } = leader();
+  const { clock, grant, revoke, keepAlive, pass, executeProposals: carryOutAsked } = leader();
   revoke();
   grant(600);
   pass(TTL);

@@ -15,7 +15,7 @@ import {
 import { encodeLatin1 } from "../../../../node/src/store/codec.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { encodeWrites } from "../../../../node/src/store/writes.ts";
-import { payloadOf, storeOptions } from "../../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../../support/raising.ts";
 import { a } from "../../consensus/boots.ts";
 
 function createCluster() {
@@ -48,8 +48,8 @@ function createCluster() {
 
   function commit(request: Uint8Array): string {
     const { machine, own } = leader;
-    const place = { index: log.length + 1, term: own.term, timeMs: 0 };
-    const entry = { ...place, payload: payloadOf(machine.propose(request, place)) };
+    const position = { index: log.length + 1, term: own.term, timeMs: 0 };
+    const entry = { ...position, payload: requirePayload(machine.propose(request, position)) };
     log.push(entry);
     const outcome = machine.apply(entry);
     return outcome?.kind === "applied" ? outcome.result : expect.fail("expected a result");

@@ -26,7 +26,7 @@ function remove(number: number): Write {
   return { kind: "delete", space: "data", from, to };
 }
 
-const hashOf = (machine: StateMachine): Hash =>
+const computeStateHash = (machine: StateMachine): Hash =>
   hash(Buffer.from(finish(machine.hash()), "latin1").toString("hex"));
 
 /** A member that has just restored the state of `source`, and counts the hashes that it computes. */
@@ -69,7 +69,7 @@ function restoredMember() {
 
 test("a restored state is usable before its tree is built, and proofs wait for the tree", async () => {
   const { source, machine, marks, apply, built } = restoredMember();
-  const restoredHash = hashOf(source);
+  const restoredHash = computeStateHash(source);
   apply([put(1), remove(2), put(keyCount)]);
   expect(machine.committed()).toEqual(source.committed());
   expect(marks.isBuildingTree()).toBe(true);
@@ -88,16 +88,16 @@ test("a restored state is usable before its tree is built, and proofs wait for t
 test("only the newest marks wait for the tree, and their hashes cover the skipped ones", async () => {
   const { source, marks, apply, hashAt } = restoredMember();
   const expected: (Hash | undefined)[] = [];
-  const given: Promise<unknown>[] = [];
+  const hashes: Promise<unknown>[] = [];
   const reported: number[] = [];
   for (let mark = 0; mark < 30; mark += 1) {
     apply([put(mark % 4), remove(100 + mark), put(keyCount + mark), remove(keyCount + mark - 3)]);
-    const stateHash = hashOf(source);
+    const stateHash = computeStateHash(source);
     expected.push(mark < 22 ? undefined : stateHash);
     marks.add(mark, (index) => reported.push(index));
-    given.push(hashAt(mark));
+    hashes.push(hashAt(mark));
   }
-  expect(await Promise.all(given)).toEqual(expected);
+  expect(await Promise.all(hashes)).toEqual(expected);
   expect(reported).toEqual([22, 23, 24, 25, 26, 27, 28, 29]);
 });
 
@@ -105,12 +105,16 @@ test("marks that are skipped during a long hash do not change that hash", async 
   const { source, marks, apply, built, hashAt } = restoredMember();
   await built();
   apply(Array.from({ length: keyCount }, (_, at) => put(at)));
-  const first = hashOf(source);
+  const first = computeStateHash(source);
   for (let mark = 0; mark < 20; mark += 1) {
     marks.add(mark, () => undefined);
     if (mark < 19) apply([remove(mark)]);
   }
-  expect(await Promise.all([0, 1, 19].map(hashAt))).toEqual([first, undefined, hashOf(source)]);
+  expect(await Promise.all([0, 1, 19].map(hashAt))).toEqual([
+    first,
+    undefined,
+    computeStateHash(source),
+  ]);
 });
 
 test("a second restore cancels the building of the first tree, and the marks that wait", async () => {
@@ -124,5 +128,5 @@ test("a second restore cancels the building of the first tree, and the marks tha
   await built();
   // One tree takes four hashes for each leaf, and about 1.44 for the branches.
   expect((hashCount() - before) / keyCount).toBeLessThan(5.6);
-  expect(marks.prove(toBytes("key 7"))?.stateHash).toBe(hashOf(source));
+  expect(marks.prove(toBytes("key 7"))?.stateHash).toBe(computeStateHash(source));
 });

@@ -12,22 +12,27 @@ import {
   createReplicated,
   type Replicated,
 } from "../../../../node/src/runtime/state/replicated.ts";
-import { largePuts, raising, storeOptions, versionRaised } from "../../../support/raising.ts";
-import { bootOf, chain, setupOf } from "../../consensus/support.ts";
+import {
+  createIncrementProposer,
+  largePuts,
+  storeOptions,
+  versionRaised,
+} from "../../../support/raising.ts";
+import { makeBoot, makeEntries, makeSetup } from "../../consensus/support.ts";
 
 const mark: Body = { kind: "mark" };
-const taken = (index: number, stateHash: Hash): Body => ({
+const makeCheckpoint = (index: number, stateHash: Hash): Body => ({
   kind: "checkpoint",
   checkpoint: { beginning: noHash, index, logRoot: noHash, stateHash },
 });
 const entries = (bodies: readonly Body[], after?: Position): Entry[] =>
-  chain(
+  makeEntries(
     bodies.map((body) => [1, body]),
     after,
   );
 
 /** A replica, with the state hashes and divergences that it reports. */
-function open() {
+function setUp() {
   // Apply committed entries at once, however busy the machine is.
   const replicated = createReplicated({ ...storeOptions, turnMs: Number.POSITIVE_INFINITY });
   const hashed: { index: number; stateHash: Hash }[] = [];
@@ -50,7 +55,7 @@ function hashAt(replicated: Replicated, index: number): Hash | undefined {
   return own;
 }
 
-function snapshotOf(replicated: Replicated, at: Position): Promise<Snapshot> {
+function takeSnapshot(replicated: Replicated, at: Position): Promise<Snapshot> {
   return new Promise((resolve) => {
     replicated.capture(1, ({ state }) =>
       resolve({ at, membership: noMembership, tree: emptyFrontier, state: new Uint8Array(state) }),
@@ -59,8 +64,8 @@ function snapshotOf(replicated: Replicated, at: Position): Promise<Snapshot> {
 }
 
 test("a mark's state hash is computed at its index, and can be read later", () => {
-  const { replicated, hashed, commit } = open();
-  const raise = raising();
+  const { replicated, hashed, commit } = setUp();
+  const raise = createIncrementProposer();
   commit(entries([raise(1), mark, raise(2), mark, mark]));
   const [first, second, third] = hashed.map(({ stateHash }) => stateHash);
   expect(hashed.map(({ index }) => index)).toEqual([2, 4, 5]);
@@ -77,51 +82,51 @@ test("a mark's state hash is computed at its index, and can be read later", () =
 });
 
 test("the hashes of the last marks are kept, and no others", () => {
-  const { replicated, commit } = open();
+  const { replicated, commit } = setUp();
   commit(entries(Array.from({ length: 40 }, () => mark)));
   expect(hashAt(replicated, 24)).toBeUndefined();
   expect(hashAt(replicated, 25)).toBe(hashAt(replicated, 40));
 });
 
 test("a replica restored from a snapshot computes the same hashes, and has none for earlier marks", async () => {
-  const raise = raising();
+  const raise = createIncrementProposer();
   const log = entries([raise(1, "a"), mark, raise(2, "b"), raise(3), mark]);
-  const one = open();
+  const one = setUp();
   const cut = log[2] ?? expect.fail();
   one.commit(log.slice(0, 3));
-  const other = open();
-  await other.replicated.restore(await snapshotOf(one.replicated, cut));
+  const other = setUp();
+  await other.replicated.restore(await takeSnapshot(one.replicated, cut));
   one.commit(log.slice(3));
   other.commit(log.slice(3));
   expect(other.hashed).toEqual(one.hashed.slice(1));
   expect(hashAt(other.replicated, 2)).toBeUndefined();
 
   // The state before the leader's snapshot says nothing about the state that replaced it.
-  const late = open();
+  const late = setUp();
   late.commit(log.slice(0, 2));
-  await late.replicated.restore(await snapshotOf(one.replicated, log[4] ?? expect.fail()));
+  await late.replicated.restore(await takeSnapshot(one.replicated, log[4] ?? expect.fail()));
   expect(hashAt(late.replicated, 2)).toBeUndefined();
 });
 
 test("a checkpoint causes no divergence if it matches, or if its mark was not hashed here", () => {
-  const { replicated, hashed, divergences, commit } = open();
-  const raise = raising();
+  const { replicated, hashed, divergences, commit } = setUp();
+  const raise = createIncrementProposer();
   const log = entries([raise(1), mark]);
   commit(log);
   const own = hashed[0]?.stateHash ?? expect.fail();
-  commit(entries([taken(2, own), taken(1, noHash), raise(5)], log[1]));
+  commit(entries([makeCheckpoint(2, own), makeCheckpoint(1, noHash), raise(5)], log[1]));
   expect(divergences).toEqual([]);
   expect(replicated.appliedIndex()).toBe(5);
 });
 
 test("a diverged state is detected, and no further entry is applied to it", async () => {
-  const raise = raising();
+  const raise = createIncrementProposer();
   const before = entries([versionRaised, raise(1, "a")]);
-  const [honest, astray] = [open(), open()];
+  const [honest, diverged] = [setUp(), setUp()];
   honest.commit(before);
-  astray.commit(entries([versionRaised, raising()(2, "a")]));
-  const restored = open();
-  const snapshot = await snapshotOf(astray.replicated, before[1] ?? expect.fail());
+  diverged.commit(entries([versionRaised, createIncrementProposer()(2, "a")]));
+  const restored = setUp();
+  const snapshot = await takeSnapshot(diverged.replicated, before[1] ?? expect.fail());
   await restored.replicated.restore(snapshot);
 
   const marked = entries([mark], before[1]);
@@ -129,7 +134,7 @@ test("a diverged state is detected, and no further entry is applied to it", asyn
   restored.commit(marked);
   const [right, wrong] = [honest, restored].map(({ hashed }) => hashed[0]?.stateHash);
   if (right === undefined || wrong === undefined) expect.fail();
-  const after = entries([taken(3, right), raise(9)], marked[0]);
+  const after = entries([makeCheckpoint(3, right), raise(9)], marked[0]);
   honest.commit(after);
   restored.commit(after);
 
@@ -142,10 +147,14 @@ test("a diverged state is detected, and no further entry is applied to it", asyn
 });
 
 test("the hash of a large change, and its divergence, are reported once hashing finishes", async () => {
-  const { replicated, divergences, commit } = open();
+  const { replicated, divergences, commit } = setUp();
   const key = Array.from({ length: 2_000 }, (_, at) => String(at));
-  const log = entries([versionRaised, ...key.map((each) => raising()(1, each)), mark]);
-  const wrong = entries([taken(2_002, noHash), mark], log.at(-1));
+  const log = entries([
+    versionRaised,
+    ...key.map((each) => createIncrementProposer()(1, each)),
+    mark,
+  ]);
+  const wrong = entries([makeCheckpoint(2_002, noHash), mark], log.at(-1));
   commit([...log, ...wrong]);
   expect(hashAt(replicated, 2_002)).toBeUndefined();
   const own = await new Promise((resolve) => replicated.stateHashAt(2_002, resolve));
@@ -154,10 +163,10 @@ test("the hash of a large change, and its divergence, are reported once hashing 
 });
 
 test("a log page shows marks, and checkpoints with their content", () => {
-  const { replicated, commit } = open();
-  const log = entries([mark, taken(1, hash("ab".repeat(32)))]);
+  const { replicated, commit } = setUp();
+  const log = entries([mark, makeCheckpoint(1, hash("ab".repeat(32)))]);
   commit(log);
-  const replica = boot(setupOf(bootOf(0)), { promised: null, snapshot: null, entries: log }, 0);
+  const replica = boot(makeSetup(makeBoot(0)), { promised: null, snapshot: null, entries: log }, 0);
   const page = replicated.page(
     { ...replica, commitIndex: 2 },
     { from: 1, limit: 10, mayRead: () => true },
@@ -176,11 +185,11 @@ test("a log page shows marks, and checkpoints with their content", () => {
 });
 
 test("a log page shows an increment's result, as the first release did", () => {
-  const { replicated, commit } = open();
-  const raise = raising();
+  const { replicated, commit } = setUp();
+  const raise = createIncrementProposer();
   const log = entries([raise(5), raise(2)]);
   commit(log);
-  const replica = boot(setupOf(bootOf(0)), { promised: null, snapshot: null, entries: log }, 0);
+  const replica = boot(makeSetup(makeBoot(0)), { promised: null, snapshot: null, entries: log }, 0);
   const pageFor = (mayRead: boolean) =>
     replicated.page({ ...replica, commitIndex: 2 }, { from: 2, limit: 1, mayRead: () => mayRead });
   expect([...pageFor(true).entries]).toMatchObject([{ application: "counter", result: 7 }]);
@@ -188,7 +197,7 @@ test("a log page shows an increment's result, as the first release did", () => {
 });
 
 test("a few large entries also trigger a snapshot", async () => {
-  const { replicated, commit } = open();
+  const { replicated, commit } = setUp();
   const bytes = new Uint8Array(16 * 1_024 * 1_024);
   const large = entries(Array<Body>(5).fill(mark)).map((entry) => ({ ...entry, bytes }));
   const captured: number[] = [];
@@ -202,7 +211,7 @@ test("a few large entries also trigger a snapshot", async () => {
 });
 
 test("a snapshot after a large one waits for an equally large log, or five times the entries", async () => {
-  const { replicated, commit } = open();
+  const { replicated, commit } = setUp();
   const heavy = new Uint8Array(8 * 1_024 * 1_024);
   const log = entries([...largePuts(5), ...Array<Body>(16).fill(mark)]).map((entry) =>
     entry.index === 17 ? { ...entry, bytes: heavy } : entry,
@@ -222,19 +231,19 @@ test("a member is overloaded while over 64 MiB of entries wait for a snapshot to
   const bytes = new Uint8Array(16 * 1_024 * 1_024);
   const marks = entries([...largePuts(40), ...Array<Body>(5).fill(mark)]);
   const [puts, large] = [marks.slice(0, 40), marks.slice(40).map((entry) => ({ ...entry, bytes }))];
-  const commitLarge = ({ replicated, commit }: ReturnType<typeof open>) =>
+  const commitLarge = ({ replicated, commit }: ReturnType<typeof setUp>) =>
     large.map((entry) => {
       commit([entry]);
       return replicated.isOverloaded();
     });
-  const writer = open();
+  const writer = setUp();
   writer.commit(puts);
-  const writing = snapshotOf(writer.replicated, puts.at(-1) ?? expect.unreachable());
+  const writing = takeSnapshot(writer.replicated, puts.at(-1) ?? expect.unreachable());
   expect(commitLarge(writer)).toEqual([false, false, false, false, true]);
   const snapshot = await writing;
   expect(writer.replicated.isOverloaded()).toBe(false);
 
-  const reader = open();
+  const reader = setUp();
   const reading = reader.replicated.restore(snapshot);
   expect(commitLarge(reader)).toEqual([false, false, false, false, true]);
   await reading;

@@ -8,13 +8,13 @@ import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { put } from "../../../../node/src/store/keyspace.ts";
 import { currentMoment, emptyStore } from "../../../../node/src/store/store.ts";
 import { a, b } from "../../consensus/boots.ts";
-import { registered, rosterOfBoots, setupOf, viewOf } from "../../consensus/support.ts";
+import { makeRoster, makeSetup, makeView, registered } from "../../consensus/support.ts";
 
 function createReplica(changes: Partial<Setup>) {
-  const setup = { ...setupOf(a), ...changes };
+  const setup = { ...makeSetup(a), ...changes };
   const store = emptyStore();
-  let replica: Replica = { ...registered(a, viewOf(rosterOfBoots([a, b]), 1, b), [b]), setup };
-  const patience = createSuspicionTimeout({
+  let replica: Replica = { ...registered(a, makeView(makeRoster([a, b]), 1, b), [b]), setup };
+  const timeout = createSuspicionTimeout({
     setup,
     replica: () => replica,
     replicated: { read: (read) => read(store, currentMoment(store), () => null) },
@@ -28,7 +28,7 @@ function createReplica(changes: Partial<Setup>) {
       if (value !== null) {
         put(store.data, { ...written, value: toBytes(value) }, store.data.revision + 1);
       }
-      patience.sweep();
+      timeout.sweep();
       return replica.setup.suspectAfterMs;
     },
   };

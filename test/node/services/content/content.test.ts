@@ -33,13 +33,14 @@ const smuggler = service("smuggler", {
 const cluster = inMemory([content, smuggler]);
 const [a = "", b = "", c = ""] = cluster.cluster.members;
 const at = (member: string) => cluster.at(content, member, () => expect.unreachable("no chain"));
-const raw = (route: string) => content.calls.find((call) => call.route === route) ?? expect.fail();
+const findRoute = (route: string) =>
+  content.calls.find((call) => call.route === route) ?? expect.fail();
 const refuse = (status: number, code: string) => {
   throw new Error(`${status} ${code}`);
 };
 
 /** An upload by a caller with the permission. */
-const uploadOf = (body: string) => ({
+const createUploadContext = (body: string) => ({
   request: new Request("http://node/api/v1/content", { method: "POST", body }),
   params: {},
   caller: null,
@@ -55,9 +56,12 @@ afterAll(() =>
   Promise.all([a, b, c].map((each) => rm(at(each).folder, { recursive: true, force: true }))),
 );
 
-async function give(member: string, bytes: Uint8Array): Promise<{ cid: string; copies: number }> {
+async function uploadFile(
+  member: string,
+  bytes: Uint8Array,
+): Promise<{ cid: string; copies: number }> {
   const request = new Request("http://node/api/v1/content");
-  const asked = {
+  const context = {
     request,
     params: {},
     caller: null,
@@ -66,34 +70,41 @@ async function give(member: string, bytes: Uint8Array): Promise<{ cid: string; c
     read: async () => bytes,
     requirePermission,
   };
-  const response = (await raw("POST /api/v1/content").run(asked, at(member))) as Response;
+  const response = (await findRoute("POST /api/v1/content").run(context, at(member))) as Response;
   return (await response.json()) as { cid: string; copies: number };
 }
 
 /** Runs one round of the member's daemon. */
-async function tend(member: string): Promise<void> {
+async function runDaemonOnce(member: string): Promise<void> {
   const once = { ...at(member), signal: AbortSignal.abort() };
   await expect(content.daemons.get("tending")?.(once)).rejects.toThrow("aborted");
 }
 
-async function take(member: string, cid: string): Promise<Uint8Array> {
+async function downloadFile(member: string, cid: string): Promise<Uint8Array> {
   const request = new Request(`http://node/ipfs/${cid}`);
-  const asked = { request, params: { cid }, caller: null, refuse, unavailable, requirePermission };
-  const response = (await raw("GET /ipfs/:cid").run(asked, at(member))) as Response;
+  const context = {
+    request,
+    params: { cid },
+    caller: null,
+    refuse,
+    unavailable,
+    requirePermission,
+  };
+  const response = (await findRoute("GET /ipfs/:cid").run(context, at(member))) as Response;
   return new Uint8Array(await response.arrayBuffer());
 }
 
 test("a file can be read at every member, and survives losing the first copy", async () => {
   const bytes = Buffer.alloc(5_000_000, "attested ");
-  const { cid, copies } = await give(a, bytes);
+  const { cid, copies } = await uploadFile(a, bytes);
   expect(copies).toBe(2);
-  expect(Buffer.from(await take(c, cid)).equals(bytes)).toBe(true);
+  expect(Buffer.from(await downloadFile(c, cid)).equals(bytes)).toBe(true);
   await rm(join(at(a).folder, cid));
-  expect(Buffer.from(await take(a, cid)).equals(bytes)).toBe(true);
+  expect(Buffer.from(await downloadFile(a, cid)).equals(bytes)).toBe(true);
 });
 
 test("a file that the host has replaced is not served", async () => {
-  const { cid } = await give(a, Buffer.from("true"));
+  const { cid } = await uploadFile(a, Buffer.from("true"));
   await Promise.all(
     [a, b, c].map(async (member) => {
       const { folder } = at(member);
@@ -101,10 +112,10 @@ test("a file that the host has replaced is not served", async () => {
       await writeFile(join(folder, cid), "forged");
     }),
   );
-  await expect(take(b, cid)).rejects.toThrow("503 content.away");
+  await expect(downloadFile(b, cid)).rejects.toThrow("503 content.away");
   expect(await readFile(join(at(b).folder, cid), "utf8")).toBe("forged");
-  await give(c, Buffer.from("true"));
-  expect(Buffer.from(await take(b, cid)).toString()).toBe("true");
+  await uploadFile(c, Buffer.from("true"));
+  expect(Buffer.from(await downloadFile(b, cid)).toString()).toBe("true");
 });
 
 test("a table row cannot point outside the content folder", async () => {
@@ -116,7 +127,7 @@ test("a table row cannot point outside the content folder", async () => {
   await mkdir(folder, { recursive: true });
   await writeFile(outside, "kept");
   expect(cluster.call("POST /smuggled", { body: { name: "../precious" } }).status).toBe(204);
-  await tend(a);
+  await runDaemonOnce(a);
   await expect(createDiskFileStore(folder).delete("../precious")).rejects.toThrow("expected a CID");
   expect(await readFile(outside, "utf8")).toBe("kept");
   await rm(outside);
@@ -146,15 +157,25 @@ test("workers upload results with a signature, and anyone can read by CID, while
   const more = "one more result";
   const another = signUpload(key, cluster.cluster, await computeCid(Buffer.from(more)));
   expect(await upload(another, more)).toBe(413);
-  const { status } = (await raw("POST /api/v1/content").run(uploadOf(more), at(a))) as Response;
+  const { status } = (await findRoute("POST /api/v1/content").run(
+    createUploadContext(more),
+    at(a),
+  )) as Response;
   expect(status).toBe(200);
 });
 
 test("a slow client gets a file part by part, and never a part that has changed", async () => {
-  const { cid } = await give(a, Buffer.alloc(2_000_000, "slow "));
+  const { cid } = await uploadFile(a, Buffer.alloc(2_000_000, "slow "));
   const request = new Request(`http://node/ipfs/${cid}`);
-  const asked = { request, params: { cid }, caller: null, refuse, unavailable, requirePermission };
-  const response = (await raw("GET /ipfs/:cid").run(asked, at(a))) as Response;
+  const context = {
+    request,
+    params: { cid },
+    caller: null,
+    refuse,
+    unavailable,
+    requirePermission,
+  };
+  const response = (await findRoute("GET /ipfs/:cid").run(context, at(a))) as Response;
   expect(response.headers.get("content-length")).toBe("2000000");
   const reader = response.body?.getReader() ?? expect.fail();
   expect((await reader.read()).value).toHaveLength(524_288);
@@ -167,13 +188,13 @@ test("an upload over the quota is refused with 413 and is not left on disk", asy
   const bytes = Buffer.from("one too many");
   // Even the smallest file takes as much space as a block.
   cluster.call("POST /taken", { body: fullBytes - 262_143 });
-  await expect(give(a, bytes)).rejects.toThrow("413 content.full");
+  await expect(uploadFile(a, bytes)).rejects.toThrow("413 content.full");
   expect(await createDiskFileStore(at(a).folder).has(await computeCid(bytes))).toBe(false);
   cluster.call("POST /taken", { body: fullBytes - 262_144 });
-  const { cid } = await give(a, bytes);
+  const { cid } = await uploadFile(a, bytes);
   // A file that is stored already takes no more space.
-  expect(await give(b, bytes)).toMatchObject({ cid });
-  await expect(give(a, Buffer.from("another"))).rejects.toThrow("413 content.full");
+  expect(await uploadFile(b, bytes)).toMatchObject({ cid });
+  await expect(uploadFile(a, Buffer.from("another"))).rejects.toThrow("413 content.full");
   cluster.call("POST /taken", { body: fullBytes / 2 });
 });
 
@@ -181,10 +202,10 @@ test("an upload that too few members store returns 503, and can be retried", asy
   const here = { ...at(a), ask: async () => expect.unreachable("they are away") };
   const app = createApp({ ...fixture({ at: () => here as never }), services: [content] });
   const upload = () => app.request("/api/v1/content", { method: "POST", body: "for two" });
-  const answer = await upload();
-  expect(answer.status).toBe(503);
-  expect(answer.headers.get("retry-after")).toBe("1");
-  expect(await answer.json()).toMatchObject({
+  const response = await upload();
+  expect(response.status).toBe(503);
+  expect(response.headers.get("retry-after")).toBe("1");
+  expect(await response.json()).toMatchObject({
     code: "content.tooFew",
     outcome: "indefinite",
     detail: "1 of 2 members have it",
@@ -198,8 +219,11 @@ test("concurrent uploads use bounded memory", async () => {
   const upload = (bytes: number | string) => {
     const headers = { "content-length": String(bytes) };
     const request = new Request("http://node/api/v1/content", { method: "POST", headers });
-    const ways = { refuse, unavailable, requirePermission, read: () => sent.promise };
-    return raw("POST /api/v1/content").run({ request, ...ways }, at(a)) as Promise<Response>;
+    const callbacks = { refuse, unavailable, requirePermission, read: () => sent.promise };
+    return findRoute("POST /api/v1/content").run(
+      { request, ...callbacks },
+      at(a),
+    ) as Promise<Response>;
   };
   for (const none of ["abc", "-5", "1, 1"]) {
     await expect(upload(none)).rejects.toThrow("400 request.invalid");
@@ -228,30 +252,30 @@ test("an expired file stays known until each holder has deleted it", async () =>
   before.report(reports.held, { cid, isHeld: true }, [b]);
   await before.advance(40 * dayMs);
   const known = () => before.call("GET /api/v1/content").body;
-  const tendThere = (member: string) =>
+  const runDaemonThere = (member: string) =>
     content.daemons.get("tending")?.({ ...there(member), signal: AbortSignal.abort() });
-  for (const member of [c, a, a]) await expect(tendThere(member)).rejects.toThrow("aborted");
+  for (const member of [c, a, a]) await expect(runDaemonThere(member)).rejects.toThrow("aborted");
   expect(known()).toMatchObject([{ cid, holders: [b] }]);
   expect(await createDiskFileStore(there(a).folder).has(cid)).toBe(false);
-  await expect(tendThere(b)).rejects.toThrow("aborted");
+  await expect(runDaemonThere(b)).rejects.toThrow("aborted");
   expect(await createDiskFileStore(there(b).folder).has(cid)).toBe(false);
   expect(known()).toEqual([]);
 });
 
 test("a member detects that its copy is corrupt, and fetches another", async () => {
   const bytes = Buffer.from("whole");
-  const { cid } = await give(a, bytes);
+  const { cid } = await uploadFile(a, bytes);
   for (const { cid: other } of cluster.call("GET /api/v1/content").body) {
     if (other !== cid) cluster.call("POST /smuggled", { body: { name: other } });
   }
   await writeFile(join(at(a).folder, cid), "hole");
-  await tend(a);
+  await runDaemonOnce(a);
   expect(await readFile(join(at(a).folder, cid), "utf8")).toBe("whole");
 });
 
 test("a download may be larger than the limit on unsent bytes for all clients", async () => {
   const bytes = Buffer.alloc(12_000_000, "large ");
-  const { cid } = await give(a, bytes);
+  const { cid } = await uploadFile(a, bytes);
   const limits = { ...httpLimits, unsentBytesMax: 4_000_000, checkMs: 5 };
   const serving = { services: [content], limits };
   const { server } = await start({ at: () => at(a) as never }, serving);
@@ -265,8 +289,8 @@ test("a member deletes no file because of its wall clock, or before its time is 
   const bytes = Buffer.from("for a day");
   const cid = await computeCid(bytes);
   await createDiskFileStore(at.folder).write(cid, [bytes]);
-  const given = { report: "given", schema: z.any() };
-  cluster.report(given, { cid, bytes: bytes.length, copies: 1, seconds: 86_400 }, [a]);
+  const uploadReport = { report: "given", schema: z.any() };
+  cluster.report(uploadReport, { cid, bytes: bytes.length, copies: 1, seconds: 86_400 }, [a]);
   async function isKeptBy(member: typeof at): Promise<boolean> {
     const tending = content.daemons.get("tending")?.({ ...member, signal: AbortSignal.abort() });
     await expect(tending).rejects.toThrow("aborted");

@@ -78,9 +78,9 @@ test("members store files in Kubo, and verify everything that it returns", async
   expect(Buffer.from(await (await download(cid)).arrayBuffer()).equals(bytes)).toBe(true);
   for (const forged of ["forged", Buffer.alloc(600_000, "forged ")]) {
     kubo.pinned.set(cid, Buffer.from(forged));
-    const answer = await download(cid);
-    expect(answer.status).toBe(503);
-    expect(await answer.json()).toMatchObject({
+    const response = await download(cid);
+    expect(response.status).toBe(503);
+    expect(await response.json()).toMatchObject({
       code: "content.away",
       detail: expect.stringContaining(`what is kept as ${cid} is`),
     });
@@ -92,10 +92,10 @@ test("requests return 503 while the Kubo node is unreachable", async () => {
   const { cid } = (await (await upload("kept")).json()) as { cid: string };
   const { pinned, url } = kubo;
   await kubo.close();
-  for (const answer of [await upload("new"), await download(cid)]) {
-    expect(answer.status).toBe(503);
-    expect(answer.headers.get("retry-after")).toBe("1");
-    expect(await answer.json()).toMatchObject({
+  for (const response of [await upload("new"), await download(cid)]) {
+    expect(response.status).toBe(503);
+    expect(response.headers.get("retry-after")).toBe("1");
+    expect(await response.json()).toMatchObject({
       code: "content.away",
       detail: expect.stringContaining(
         "the Kubo node of IPFS_API_URL is unreachable: connect ECONNREFUSED",

@@ -17,7 +17,11 @@ export async function startKuboApi(port = 0): Promise<KuboApi> {
   const pinned = new Map<string, Uint8Array>();
   const asked: string[] = [];
 
-  async function answer(command: string, query: URLSearchParams, body: Response): Promise<Answer> {
+  async function handleCommand(
+    command: string,
+    query: URLSearchParams,
+    body: Response,
+  ): Promise<RpcResult> {
     const cid = query.get("arg") ?? "";
     const held = pinned.get(cid);
     if (command === "add") {
@@ -27,7 +31,7 @@ export async function startKuboApi(port = 0): Promise<KuboApi> {
       pinned.set(Hash, bytes);
       return [200, `${JSON.stringify({ Name: file.name, Hash, Size: bytes.length })}\n`];
     }
-    if (held === undefined) return no(`path '${cid}' is not pinned`);
+    if (held === undefined) return errorResult(`path '${cid}' is not pinned`);
     if (command === "pin/ls")
       return [200, JSON.stringify({ Keys: { [cid]: { Type: "recursive" } } })];
     if (command === "pin/rm") {
@@ -36,7 +40,7 @@ export async function startKuboApi(port = 0): Promise<KuboApi> {
     }
     const [from, length] = [Number(query.get("offset")), Number(query.get("length"))];
     if (from > 0 && from >= held.length) {
-      return no("Failed to cat file: Offset must be less than the file size");
+      return errorResult("Failed to cat file: Offset must be less than the file size");
     }
     return [200, held.subarray(from, from + length)];
   }
@@ -49,7 +53,7 @@ export async function startKuboApi(port = 0): Promise<KuboApi> {
     const body = new Response(await buffer(request), { headers });
     end(
       response,
-      request.method === "POST" ? await answer(command, searchParams, body) : [405, ""],
+      request.method === "POST" ? await handleCommand(command, searchParams, body) : [405, ""],
     );
   });
   await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
@@ -65,10 +69,13 @@ export async function startKuboApi(port = 0): Promise<KuboApi> {
   };
 }
 
-type Answer = readonly [status: number, body: string | Uint8Array];
+type RpcResult = readonly [status: number, body: string | Uint8Array];
 
-const no = (Message: string): Answer => [500, JSON.stringify({ Message, Code: 0, Type: "error" })];
+const errorResult = (Message: string): RpcResult => [
+  500,
+  JSON.stringify({ Message, Code: 0, Type: "error" }),
+];
 
-function end(response: ServerResponse, [status, body]: Answer): void {
+function end(response: ServerResponse, [status, body]: RpcResult): void {
   response.writeHead(status).end(body);
 }

@@ -7,7 +7,7 @@ import { createLogDecoder, eventsByTopic } from "../../../../node/src/services/e
 import type { ChainEvent } from "../../../../node/src/services/events/handlers.ts";
 
 const read = createLogDecoder(eventsByTopic(deploymentBookAbi));
-const place: Omit<ChainEvent, "name" | "args"> = {
+const eventPosition: Omit<ChainEvent, "name" | "args"> = {
   source: "deploymentbook",
   nth: 1,
   contract: "0x00",
@@ -19,10 +19,13 @@ const place: Omit<ChainEvent, "name" | "args"> = {
 };
 
 /** An event as members report it from the log that the contract writes. */
-function emitted(name: "ImageDeployment" | "ReplicasChanged" | "ImageRemoved", ...args: unknown[]) {
+function createEvent(
+  name: "ImageDeployment" | "ReplicasChanged" | "ImageRemoved",
+  ...args: unknown[]
+) {
   const event = AbiEvent.fromAbi(deploymentBookAbi, name);
   const data = AbiParameters.encode(event.inputs as AbiParameters.AbiParameters, args as never);
-  return { ...place, ...read({ topics: [AbiEvent.getSelector(event)], data }) };
+  return { ...eventPosition, ...read({ topics: [AbiEvent.getSelector(event)], data }) };
 }
 
 const image = `ghcr.io/dao/shop@sha256:${"4f".repeat(32)}`;
@@ -31,18 +34,20 @@ test("each contract event is parsed into a deployment change", () => {
   const spec = { ports: [{ port: 80 }], env: { KEY: { sealed: "…" } } };
   const deploy = { kind: "deploy", name: "shop", image, replicas: 2 };
   expect(
-    parseDeploymentBookEvent(emitted("ImageDeployment", "shop", image, 2, JSON.stringify(spec))),
+    parseDeploymentBookEvent(
+      createEvent("ImageDeployment", "shop", image, 2, JSON.stringify(spec)),
+    ),
   ).toEqual({ ...deploy, spec });
-  expect(parseDeploymentBookEvent(emitted("ImageDeployment", "shop", image, 2, ""))).toEqual({
+  expect(parseDeploymentBookEvent(createEvent("ImageDeployment", "shop", image, 2, ""))).toEqual({
     ...deploy,
     spec: {},
   });
-  expect(parseDeploymentBookEvent(emitted("ReplicasChanged", "shop", 0))).toEqual({
+  expect(parseDeploymentBookEvent(createEvent("ReplicasChanged", "shop", 0))).toEqual({
     kind: "scale",
     name: "shop",
     replicas: 0,
   });
-  expect(parseDeploymentBookEvent(emitted("ImageRemoved", "shop"))).toEqual({
+  expect(parseDeploymentBookEvent(createEvent("ImageRemoved", "shop"))).toEqual({
     kind: "remove",
     name: "shop",
   });
@@ -51,7 +56,9 @@ test("each contract event is parsed into a deployment change", () => {
 test.each(["{", "[1]", "null", '"text"', "[".repeat(4_096)])(
   "a spec that is not a JSON object is unreadable, with a reason: %.9s",
   (spec) => {
-    expect(parseDeploymentBookEvent(emitted("ImageDeployment", "shop", image, 2, spec))).toEqual({
+    expect(
+      parseDeploymentBookEvent(createEvent("ImageDeployment", "shop", image, 2, spec)),
+    ).toEqual({
       kind: "unreadable",
       name: "shop",
       reason: "ImageDeployment: spec: expected an object in JSON, or nothing",
@@ -60,7 +67,7 @@ test.each(["{", "[1]", "null", '"text"', "[".repeat(4_096)])(
 );
 
 test("an event whose arguments could not be decoded is unreadable, with a reason", () => {
-  const event: ChainEvent = { ...place, name: "ImageRemoved", args: null };
+  const event: ChainEvent = { ...eventPosition, name: "ImageRemoved", args: null };
   expect(parseDeploymentBookEvent(event)).toEqual({
     kind: "unreadable",
     name: null,
@@ -70,6 +77,8 @@ test("an event whose arguments could not be decoded is unreadable, with a reason
 
 test("an ownership transfer changes no deployment", () => {
   const args = { previousOwner: "0x00", newOwner: "0x01" };
-  expect(parseDeploymentBookEvent({ ...place, name: "OwnershipTransferred", args })).toBeNull();
-  expect(parseDeploymentBookEvent({ ...place, name: "toString", args })).toBeNull();
+  expect(
+    parseDeploymentBookEvent({ ...eventPosition, name: "OwnershipTransferred", args }),
+  ).toBeNull();
+  expect(parseDeploymentBookEvent({ ...eventPosition, name: "toString", args })).toBeNull();
 });

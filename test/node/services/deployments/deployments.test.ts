@@ -2,26 +2,28 @@ import { expect, test } from "vitest";
 import { deployments } from "../../../../node/src/services/deployments/index.ts";
 import { truncateReason } from "../../../../node/src/services/deployments/member/replica.ts";
 import { sealCapacity } from "../../../../node/src/services/deployments/sealedRoom.ts";
-import { createFleet, image, type Shown } from "./fleet.ts";
+import { createFleet, image, type ReplicaView } from "./fleet.ts";
 
 const other = `web@sha256:${"2".repeat(64)}`;
 const rpc = async () => null;
 const three = { name: "web", image, replicas: 3 };
-const { name: _name, ...threeOf } = three;
+const { name: _name, ...threeReplicaSpec } = three;
 
-async function running(its: object = {}) {
+async function startDeployment(overrides: object = {}) {
   const fleet = createFleet();
   await fleet.say();
-  expect((await fleet.call("POST /api/v1/deployments", { ...three, ...its })).status).toBe(200);
+  expect((await fleet.call("POST /api/v1/deployments", { ...three, ...overrides })).status).toBe(
+    200,
+  );
   await fleet.become("healthy");
   return fleet;
 }
 
-const those = (replicas: readonly Shown[], state: string) =>
+const filterByState = (replicas: readonly ReplicaView[], state: string) =>
   replicas.filter((each) => each.state === state);
 
 test("replicas are spread over members, which report their state", async () => {
-  const { replicas, members, call } = await running();
+  const { replicas, members, call } = await startDeployment();
   expect(new Set(replicas().map(({ member }) => member))).toEqual(new Set(members));
   expect((await call("GET /api/v1/deployments/:name")).body).toMatchObject({
     healthy: 3,
@@ -30,31 +32,31 @@ test("replicas are spread over members, which report their state", async () => {
 });
 
 test("responses identify members by both slot and wallet", async () => {
-  const { members, call } = await running();
+  const { members, call } = await startDeployment();
   const expected = members.map((member, slot) => ({ slot, member }));
-  const seats = (all: readonly object[]) =>
+  const expectSlotsAndWallets = (all: readonly object[]) =>
     expect(all).toEqual(
-      expect.arrayContaining(expected.map((its) => expect.objectContaining(its))),
+      expect.arrayContaining(expected.map((overrides) => expect.objectContaining(overrides))),
     );
-  seats((await call("GET /api/v1/deployments/:name")).body.replicas);
-  seats((await call("GET /api/v1/deployments/:name/events")).body);
-  seats((await call("GET /api/v1/machines")).body);
+  expectSlotsAndWallets((await call("GET /api/v1/deployments/:name")).body.replicas);
+  expectSlotsAndWallets((await call("GET /api/v1/deployments/:name/events")).body);
+  expectSlotsAndWallets((await call("GET /api/v1/machines")).body);
 });
 
 test("changing the restart policy starts a new generation of replicas", async () => {
-  const fleet = await running();
+  const fleet = await startDeployment();
   const before = fleet.replicas().map(({ generation }) => generation);
-  const once = { ...threeOf, policy: { restart: "never" } };
+  const once = { ...threeReplicaSpec, policy: { restart: "never" } };
   const { body } = await fleet.call("PUT /api/v1/deployments/:name", once);
   expect(before).not.toContain(body.generation);
 });
 
 test("an update stops an old replica only when a new one is healthy", async () => {
-  const fleet = await running();
-  await fleet.call("PUT /api/v1/deployments/:name", { ...threeOf, image: other });
+  const fleet = await startDeployment();
+  await fleet.call("PUT /api/v1/deployments/:name", { ...threeReplicaSpec, image: other });
   for (let rounds = 0; rounds < 3; rounds += 1) {
-    const pending = those(fleet.replicas(), "pending");
-    expect([pending.length, those(fleet.replicas(), "healthy").length]).toEqual([1, 3]);
+    const pending = filterByState(fleet.replicas(), "pending");
+    expect([pending.length, filterByState(fleet.replicas(), "healthy").length]).toEqual([1, 3]);
     await fleet.become("healthy", pending);
     await fleet.stopAsked();
   }
@@ -63,9 +65,9 @@ test("an update stops an old replica only when a new one is healthy", async () =
 });
 
 test("an image that never becomes healthy replaces no healthy replica", async () => {
-  const fleet = await running();
-  await fleet.call("PUT /api/v1/deployments/:name", { ...threeOf, image: other });
-  await fleet.become("exited", those(fleet.replicas(), "pending"));
+  const fleet = await startDeployment();
+  await fleet.call("PUT /api/v1/deployments/:name", { ...threeReplicaSpec, image: other });
+  await fleet.become("exited", filterByState(fleet.replicas(), "pending"));
   expect(fleet.replicas().map(({ state }) => state)).toEqual([
     ...["healthy", "healthy", "healthy", "exited"],
   ]);
@@ -73,25 +75,25 @@ test("an image that never becomes healthy replaces no healthy replica", async ()
 
 test("an update stops an old replica first if there is no room for a new one", async () => {
   const port = { ports: [{ port: 80, published: 8_000 }] };
-  const fleet = await running(port);
-  await fleet.call("PUT /api/v1/deployments/:name", { ...threeOf, ...port, image: other });
+  const fleet = await startDeployment(port);
+  await fleet.call("PUT /api/v1/deployments/:name", { ...threeReplicaSpec, ...port, image: other });
   const { body } = await fleet.call("GET /api/v1/deployments/:name");
   expect(body).toMatchObject({
     healthy: 2,
     waiting: "port 8000 is taken at each member that could",
   });
   await fleet.stopAsked();
-  expect(those(fleet.replicas(), "pending")).toHaveLength(1);
+  expect(filterByState(fleet.replicas(), "pending")).toHaveLength(1);
 });
 
 test("a lost member's replicas start elsewhere, and it stops its own when it returns", async () => {
-  const fleet = await running();
+  const fleet = await startDeployment();
   const [lost] = fleet.replicas();
   if (lost === undefined) throw new Error("nothing runs");
   await fleet.miss(lost.member, 9_999);
   expect(fleet.replicas()).toHaveLength(3);
   await fleet.miss(lost.member, 10_000);
-  const [replacement] = those(fleet.replicas(), "pending");
+  const [replacement] = filterByState(fleet.replicas(), "pending");
   expect(replacement?.member).not.toBe(lost.member);
   // The member does not know yet that this replica was given up.
   await fleet.become("healthy", [lost]);
@@ -102,25 +104,25 @@ test("a lost member's replicas start elsewhere, and it stops its own when it ret
 });
 
 test("a silence report about an older heartbeat marks no member as lost", async () => {
-  const fleet = await running();
+  const fleet = await startDeployment();
   const [member = ""] = fleet.members;
   const silent = { [member]: { beat: "an old one", ms: 60_000 } };
   await fleet.say({ silent }, fleet.members.slice(1));
-  expect(those(fleet.replicas(), "healthy")).toHaveLength(3);
+  expect(filterByState(fleet.replicas(), "healthy")).toHaveLength(3);
 });
 
 test("scaling down stops unhealthy replicas first", async () => {
-  const fleet = await running();
-  const [, ill] = fleet.replicas();
-  await fleet.become("exited", ill === undefined ? [] : [ill]);
+  const fleet = await startDeployment();
+  const [, unhealthy] = fleet.replicas();
+  await fleet.become("exited", unhealthy === undefined ? [] : [unhealthy]);
   await fleet.call("PATCH /api/v1/deployments/:name", { replicas: 2 });
   expect(fleet.replicas().filter(({ wanted }) => !wanted)).toEqual([
-    expect.objectContaining({ id: ill?.id }),
+    expect.objectContaining({ id: unhealthy?.id }),
   ]);
 });
 
 test("members stop the replicas of a removed deployment", async () => {
-  const fleet = await running();
+  const fleet = await startDeployment();
   const all = fleet.replicas();
   await fleet.call("DELETE /api/v1/deployments/:name");
   expect((await fleet.call("GET /api/v1/deployments/:name")).status).toBe(404);
@@ -131,7 +133,7 @@ test("members stop the replicas of a removed deployment", async () => {
 });
 
 test("a new deployment does not show the events of an older one with the same name", async () => {
-  const fleet = await running();
+  const fleet = await startDeployment();
   await fleet.call("DELETE /api/v1/deployments/:name");
   await fleet.call("POST /api/v1/deployments", { ...three, replicas: 0 });
   await fleet.stopAsked();
@@ -142,15 +144,18 @@ test("a new deployment does not show the events of an older one with the same na
 test.each([
   ["without an engine", { capacity: null, reason: "it has none" }, "no member can: it has none"],
   ["too small", { capacity: { cpu: 4, memoryMb: 100 } }, "nobody has 256 MB of memory"],
-])("a deployment reports why it waits on members %s", async (_, sign, why) => {
-  const fleet = createFleet();
-  await fleet.say(sign);
-  await fleet.call("POST /api/v1/deployments", three);
-  const { body } = await fleet.call("GET /api/v1/deployments/:name");
-  expect(body.waiting).toContain(why);
-  await fleet.say();
-  expect(fleet.replicas()).toHaveLength(3);
-});
+])(
+  "a deployment reports why it waits on members %s",
+  async (_, heartbeatFields, expectedReason) => {
+    const fleet = createFleet();
+    await fleet.say(heartbeatFields);
+    await fleet.call("POST /api/v1/deployments", three);
+    const { body } = await fleet.call("GET /api/v1/deployments/:name");
+    expect(body.waiting).toContain(expectedReason);
+    await fleet.say();
+    expect(fleet.replicas()).toHaveLength(3);
+  },
+);
 
 test("a tag is resolved once, and later changes to it are ignored", async () => {
   const fleet = createFleet();
@@ -158,7 +163,9 @@ test("a tag is resolved once, and later changes to it are ignored", async () => 
   await fleet.call("POST /api/v1/deployments", { ...three, image: "web:1" });
   expect(fleet.replicas()).toEqual([]);
   const { generation } = (await fleet.call("GET /api/v1/deployments/:name")).body;
-  const found = (its: string) => ({ images: { web: { generation, image: its, reason: null } } });
+  const found = (overrides: string) => ({
+    images: { web: { generation, image: overrides, reason: null } },
+  });
   await fleet.say(found(image), fleet.members.slice(0, 1));
   await fleet.say(found(other), fleet.members.slice(1));
   expect((await fleet.call("GET /api/v1/deployments/:name")).body).toMatchObject({ image });
@@ -166,7 +173,7 @@ test("a tag is resolved once, and later changes to it are ignored", async () => 
 });
 
 test("a plan lists the replicas that would start and stop, and changes nothing", async () => {
-  const fleet = await running();
+  const fleet = await startDeployment();
   const { body } = await fleet.call("POST /api/v1/deployments/:name/plan", { image, replicas: 5 });
   const start = fleet.members.map((member, slot) => ({
     slot,
@@ -206,7 +213,7 @@ test("anonymous deployments are refused if the members are reachable from other 
 });
 
 test("redeploying keeps the settings that are left out", async () => {
-  const fleet = await running({ env: { A: "1" }, ports: [{ port: 80 }] });
+  const fleet = await startDeployment({ env: { A: "1" }, ports: [{ port: 80 }] });
   const { body } = await fleet.call("POST /deploy", { name: "web", image: other });
   const spec = { replicas: 3, env: { A: "1" }, ports: [{ port: 80 }], image: other };
   expect(body).toMatchObject({ name: "web", spec });
@@ -214,16 +221,19 @@ test("redeploying keeps the settings that are left out", async () => {
 });
 
 test("redeploying can set one field of a group, and a health check can use an existing port", async () => {
-  const fleet = await running({ resources: { cpu: 2, memoryMb: 64 }, ports: [{ port: 80 }] });
+  const fleet = await startDeployment({
+    resources: { cpu: 2, memoryMb: 64 },
+    ports: [{ port: 80 }],
+  });
   const health = { kind: "tcp", port: 80 };
-  const said = { name: "web", image, resources: { cpu: 1 }, health };
-  const { status, body } = await fleet.call("POST /deploy", said);
+  const payload = { name: "web", image, resources: { cpu: 1 }, health };
+  const { status, body } = await fleet.call("POST /deploy", payload);
   const spec = { resources: { cpu: 1, memoryMb: 64 }, ports: [{ port: 80 }], health };
   expect([status, body]).toMatchObject([200, { spec }]);
 });
 
 test("a rollback runs the previous version with the current number of replicas", async () => {
-  const fleet = await running({ env: { VERSION: "1" } });
+  const fleet = await startDeployment({ env: { VERSION: "1" } });
   const rollBack = () => fleet.call("POST /api/v1/deployments/:name/rollback");
   const refused = await rollBack();
   expect([refused.status, refused.body.code]).toEqual([409, "deployment.first"]);
@@ -252,11 +262,11 @@ test("a rollback to a tag uses the image that the tag resolved to then", async (
 });
 
 test("a long failure reason is truncated safely, even within a character", async () => {
-  const fleet = await running();
+  const fleet = await startDeployment();
   const [first] = fleet.replicas();
   const reason = truncateReason(`${"x".repeat(999)}😀`);
-  const said = { state: "exited" as const, reason, exitCode: 1, restarts: 0, urls: [] };
-  await fleet.say({ replicas: { [`web/${first?.id}`]: said } }, [first?.member ?? ""]);
+  const payload = { state: "exited" as const, reason, exitCode: 1, restarts: 0, urls: [] };
+  await fleet.say({ replicas: { [`web/${first?.id}`]: payload } }, [first?.member ?? ""]);
   expect(fleet.replicas()[0]).toMatchObject({
     state: "exited",
     reason: `${"x".repeat(999)}\ufffd`,

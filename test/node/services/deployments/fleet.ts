@@ -7,7 +7,7 @@ import { newestFirst, onChain } from "../../../../node/src/services/events/table
 import { choices, strategies } from "../../../../node/src/services/scheduler/strategy.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 
-export type Shown = {
+export type ReplicaView = {
   readonly id: string;
   readonly member: string;
   readonly generation: number;
@@ -16,7 +16,14 @@ export type Shown = {
 };
 
 export const image = `web@sha256:${"1".repeat(64)}`;
-const quiet = { sealed: null, reason: null, replicas: {}, gone: [], images: {}, silent: {} };
+const emptyHeartbeat = {
+  sealed: null,
+  reason: null,
+  replicas: {},
+  gone: [],
+  images: {},
+  silent: {},
+};
 const room = { cpu: 4, memoryMb: 4_096 };
 
 /** Writes the tables of the service `events`, as if members had reported the events. */
@@ -52,23 +59,26 @@ export function createFleet(definition = deployments) {
   const beats = new Map<string, string>();
 
   /** @param by the members that report, by default all; each has room for several replicas */
-  async function say(its: Partial<Heartbeat> = {}, by: readonly string[] = members): Promise<void> {
+  async function sendHeartbeats(
+    overrides: Partial<Heartbeat> = {},
+    by: readonly string[] = members,
+  ): Promise<void> {
     for (const member of by) {
       const beat = `b/${beats.size}/${Math.random()}`;
       beats.set(member, beat);
-      const said = { ...quiet, capacity: room, beat, ...its };
-      cluster.report({ report: "sign", schema: heartbeat }, said, [member]);
+      const payload = { ...emptyHeartbeat, capacity: room, beat, ...overrides };
+      cluster.report({ report: "sign", schema: heartbeat }, payload, [member]);
     }
     await cluster.advance(0);
   }
 
-  const replicas = (name = "web"): readonly Shown[] =>
+  const replicas = (name = "web"): readonly ReplicaView[] =>
     cluster.call("GET /api/v1/deployments/:name", { params: { name } }).body.replicas;
 
   return {
     cluster,
     members,
-    say,
+    say: sendHeartbeats,
     replicas,
     /** The row as members see it. @param place `NAME/ID` */
     rowOf: (place: string) =>
@@ -76,9 +86,13 @@ export function createFleet(definition = deployments) {
         .at(deployments, members[0] ?? "", async () => null)
         .read((c) => c.replicas.get(place)),
     async call(route: string, body?: unknown, name = "web", caller = "ann") {
-      const { status, body: answer } = cluster.call(route, { params: { name }, body, caller });
+      const { status, body: responseBody } = cluster.call(route, {
+        params: { name },
+        body,
+        caller,
+      });
       await cluster.advance(0);
-      return { status, body: answer };
+      return { status, body: responseBody };
     },
     /** The replicas' members report this state. */
     async become(
@@ -87,21 +101,21 @@ export function createFleet(definition = deployments) {
       exitCode: number | null = null,
     ): Promise<void> {
       for (const { id, member } of which) {
-        const said = { state, reason: null, exitCode, restarts: 0, urls: [] };
-        await say({ replicas: { [`web/${id}`]: said } }, [member]);
+        const payload = { state, reason: null, exitCode, restarts: 0, urls: [] };
+        await sendHeartbeats({ replicas: { [`web/${id}`]: payload } }, [member]);
       }
     },
     /** The members report that they have stopped the replicas that they should stop. */
     async stopAsked(): Promise<void> {
       for (const { id, member } of replicas().filter(({ wanted }) => !wanted)) {
-        await say({ gone: [`web/${id}`] }, [member]);
+        await sendHeartbeats({ gone: [`web/${id}`] }, [member]);
       }
     },
     /** The other members report that they have not heard from this one for so long. */
     async miss(member: string, ms: number): Promise<void> {
       const silent = { [member]: { beat: beats.get(member) ?? "", ms } };
       const others = members.filter((each) => each !== member);
-      await say({ silent }, others);
+      await sendHeartbeats({ silent }, others);
     },
   };
 }

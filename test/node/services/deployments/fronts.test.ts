@@ -7,7 +7,7 @@ import { deployments, deploymentsOn } from "../../../../node/src/services/deploy
 import { createFleet, image } from "./fleet.ts";
 
 const range = { first: 9_000, last: 9_009 };
-const serving = (port: number) => ({
+const specWithFront = (port: number) => ({
   image,
   replicas: 3,
   ports: [{ port }],
@@ -19,7 +19,7 @@ async function startWeb() {
     deploymentsOn({ socket: null, isSealed: false, memoryMb: null }, range),
   );
   await fleet.say();
-  await fleet.call("POST /deploy", { name: "web", ...serving(80) });
+  await fleet.call("POST /deploy", { name: "web", ...specWithFront(80) });
   const member = fleet.cluster.at(deployments, fleet.members[0] ?? "", async () => null);
   function front() {
     const found = member.read((c) => listFronts(c, range)).get(9_000);
@@ -56,7 +56,7 @@ test("a front reaches each replica at its own port while an update changes the p
   const { front, call, become, replicas } = await startWeb();
   await become("healthy");
   const old = new Set(replicas().map(({ id }) => id));
-  await call("PUT /api/v1/deployments/:name", serving(81));
+  await call("PUT /api/v1/deployments/:name", specWithFront(81));
   await become(
     "healthy",
     replicas()
@@ -79,13 +79,13 @@ test("a new front replaces no replica, and knows whether others use it", async (
 });
 
 test.each([
-  [serving(80), 409, "port 9000 is in front of web"],
-  [{ ...serving(80), front: [{ port: 80, at: 8_080 }] }, 409, "9000 to 9009, got 8080"],
+  [specWithFront(80), 409, "port 9000 is in front of web"],
+  [{ ...specWithFront(80), front: [{ port: 80, at: 8_080 }] }, 409, "9000 to 9009, got 8080"],
   [{ image, ports: [{ port: 80, published: 9_001 }] }, 409, "expected a port outside of"],
-  [{ ...serving(80), front: [{ port: 81, at: 9_001 }] }, 400, "among the ports"],
+  [{ ...specWithFront(80), front: [{ port: 81, at: 9_001 }] }, 400, "among the ports"],
 ])("%j is refused", async (spec, status, words) => {
-  const answer = await (await startWeb()).call("POST /deploy", { name: "shop", ...spec });
-  expect([answer.status, JSON.stringify(answer.body)]).toEqual([
+  const response = await (await startWeb()).call("POST /deploy", { name: "shop", ...spec });
+  expect([response.status, JSON.stringify(response.body)]).toEqual([
     status,
     expect.stringContaining(words),
   ]);
@@ -95,15 +95,17 @@ test("a rollback or plan is refused if another deployment now has its front port
   const { call, become } = await startWeb();
   await become("healthy");
   await call("PUT /api/v1/deployments/:name", { image });
-  expect((await call("POST /deploy", { name: "shop", ...serving(80) })).status).toBe(200);
+  expect((await call("POST /deploy", { name: "shop", ...specWithFront(80) })).status).toBe(200);
   const refused = { status: 409, body: { code: "front.taken" } };
   expect(await call("POST /api/v1/deployments/:name/rollback")).toMatchObject(refused);
-  expect(await call("POST /api/v1/deployments/:name/plan", serving(80))).toMatchObject(refused);
+  expect(await call("POST /api/v1/deployments/:name/plan", specWithFront(80))).toMatchObject(
+    refused,
+  );
 });
 
 test.each([
-  ["stays", { ...serving(80), env: { A: "1" } }, [9_000, 9_001], []],
-  ["is closed and named if that version lacks its port", serving(81), [9_000], [9_001]],
+  ["stays", { ...specWithFront(80), env: { A: "1" } }, [9_000, 9_001], []],
+  ["is closed and named if that version lacks its port", specWithFront(81), [9_000], [9_001]],
 ])("in a rollback, a front that was added later %s", async (_, update, open, closed) => {
   const { call, become } = await startWeb();
   await become("healthy");
@@ -117,6 +119,6 @@ test.each([
 });
 
 test("a front is refused on members without FRONT_PORTS", async () => {
-  const { status, body } = await createFleet().call("POST /deploy", serving(80));
+  const { status, body } = await createFleet().call("POST /deploy", specWithFront(80));
   expect([status, body.detail]).toEqual([409, expect.stringContaining("FRONT_PORTS=9000-9009")]);
 });

@@ -2,11 +2,11 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createFleet, image } from "./fleet.ts";
 
-async function running(its: object = {}) {
+async function startDeployment(overrides: object = {}) {
   const fleet = createFleet();
   const { cluster, members } = fleet;
   await fleet.say();
-  await fleet.call("POST /deploy", { name: "web", image, ...its });
+  await fleet.call("POST /deploy", { name: "web", image, ...overrides });
   await fleet.become("healthy");
   const [first] = fleet.replicas();
   if (first === undefined) throw new Error("nothing runs");
@@ -36,7 +36,7 @@ async function running(its: object = {}) {
 }
 
 test("a departing member's replicas stop once their replacements are healthy, and it gets no new ones", async () => {
-  const { first, others, replicas, become, depart, call } = await running();
+  const { first, others, replicas, become, depart, call } = await startDeployment();
   await depart();
   const [old, next] = replicas();
   expect([old, next]).toMatchObject([first, { state: "pending" }]);
@@ -48,7 +48,7 @@ test("a departing member's replicas stop once their replacements are healthy, an
 });
 
 test("a removed member's replicas start elsewhere immediately", async () => {
-  const { first, others, replicas, beRemoved } = await running();
+  const { first, others, replicas, beRemoved } = await startDeployment();
   await beRemoved();
   const [next] = replicas().filter(({ state }) => state !== "lost");
   expect([next?.state, next?.id]).toEqual(["pending", expect.not.stringMatching(first.id)]);
@@ -56,7 +56,7 @@ test("a removed member's replicas start elsewhere immediately", async () => {
 });
 
 test("an at-most-once replica moves off a departing member only after it has stopped there", async () => {
-  const { replicas, stopAsked, depart } = await running({ policy: { atMostOnce: true } });
+  const { replicas, stopAsked, depart } = await startDeployment({ policy: { atMostOnce: true } });
   await depart();
   expect(replicas()).toMatchObject([{ state: "stopping" }]);
   await stopAsked();
@@ -64,7 +64,9 @@ test("an at-most-once replica moves off a departing member only after it has sto
 });
 
 test("an at-most-once replica is waited for if its member was removed before reporting it stopped", async () => {
-  const { first, replicas, beRemoved, miss } = await running({ policy: { atMostOnce: true } });
+  const { first, replicas, beRemoved, miss } = await startDeployment({
+    policy: { atMostOnce: true },
+  });
   await beRemoved();
   expect(replicas()).toMatchObject([{ id: first.id, state: "healthy" }]);
   await miss(first.member, 50_000);
@@ -72,7 +74,7 @@ test("an at-most-once replica is waited for if its member was removed before rep
 });
 
 test("a finished task is not rerun when its member leaves", async () => {
-  const { first, replicas, become, depart, beRemoved } = await running({
+  const { first, replicas, become, depart, beRemoved } = await startDeployment({
     policy: { restart: "never" },
   });
   await become("exited", replicas(), 0);

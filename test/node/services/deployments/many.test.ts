@@ -3,13 +3,13 @@ import { createFleet, image } from "./fleet.ts";
 
 const big = { resources: { memoryMb: 1_000_000 } };
 
-async function waitingFor(count: number, its: object) {
+async function startWithWaitingDeployments(count: number, deployment: object) {
   const fleet = createFleet();
   await fleet.say();
   await fleet.call("POST /deploy", { name: "web", image, replicas: 2 });
   await fleet.become("healthy");
   for (let nth = 0; nth < count; nth += 1) {
-    const body = { name: `big-${nth}`, image, ...its };
+    const body = { name: `big-${nth}`, image, ...deployment };
     expect(fleet.cluster.call("POST /deploy", { body, caller: "ann" }).status).toBe(200);
   }
   await fleet.say();
@@ -18,7 +18,7 @@ async function waitingFor(count: number, its: object) {
 
 test("many waiting deployments do not keep lost replicas from being replaced", async () => {
   const env = { A: "x".repeat(60_000), B: "x".repeat(60_000) };
-  const fleet = await waitingFor(65, { ...big, env });
+  const fleet = await startWithWaitingDeployments(65, { ...big, env });
   const [lost] = fleet.replicas();
   await fleet.miss(lost?.member ?? "", 10_000);
   expect(fleet.replicas().map(({ state }) => state)).toEqual(["lost", "healthy", "pending"]);
@@ -33,21 +33,21 @@ test("changes that do not fit into one log entry follow in the next ones", async
   const [member = ""] = members;
   const capacity = { cpu: 100, memoryMb: 100_000 };
   await fleet.say({ capacity });
-  const its = { image, replicas: 100, resources: { cpu: 0.01, memoryMb: 6 } };
+  const deployment = { image, replicas: 100, resources: { cpu: 0.01, memoryMb: 6 } };
   const names = ["a", "b", "c", "d", "e", "f", "g"];
   for (const name of names) {
-    await fleet.call("POST /deploy", { ...its, name, constraints: { members: [member] } });
+    await fleet.call("POST /deploy", { ...deployment, name, constraints: { members: [member] } });
     // In JSON each of these characters takes six bytes.
-    const said = { state: "pending" as const, reason: "\u0001".repeat(2_048) };
+    const replicaReport = { state: "pending" as const, reason: "\u0001".repeat(2_048) };
     const all = replicas(name).map(({ id }) => [
-      ...[`${name}/${id}`, { ...said, exitCode: null, restarts: 0, urls: [] }],
+      ...[`${name}/${id}`, { ...replicaReport, exitCode: null, restarts: 0, urls: [] }],
     ]);
     expect(all).toHaveLength(100);
     await fleet.say({ capacity, replicas: Object.fromEntries(all) }, [member]);
   }
   for (const name of names) {
-    const asked = { params: { name }, body: { replicas: 0 }, caller: "ann" };
-    fleet.cluster.call("PATCH /api/v1/deployments/:name", asked);
+    const request = { params: { name }, body: { replicas: 0 }, caller: "ann" };
+    fleet.cluster.call("PATCH /api/v1/deployments/:name", request);
   }
   await fleet.cluster.advance(0);
   const states = names.flatMap((name) => replicas(name).map(({ state }) => state));
@@ -56,17 +56,17 @@ test("changes that do not fit into one log entry follow in the next ones", async
 
 test("many resolved tags are stored in batches", async () => {
   const env = { A: "x".repeat(60_000), B: "x".repeat(60_000) };
-  const fleet = await waitingFor(65, { ...big, image: "web:1", env });
-  type Shown = { name: string; generation: number; image: string | null };
-  const unknown = async () =>
-    ((await fleet.call("GET /api/v1/deployments")).body as Shown[]).filter(
-      (its) => its.image === null,
+  const fleet = await startWithWaitingDeployments(65, { ...big, image: "web:1", env });
+  type DeploymentView = { name: string; generation: number; image: string | null };
+  const listUnresolved = async () =>
+    ((await fleet.call("GET /api/v1/deployments")).body as DeploymentView[]).filter(
+      (deployment) => deployment.image === null,
     );
   for (let rounds = 0; rounds < 3; rounds += 1) {
-    const found = (await unknown()).map(({ name, generation }) => [
+    const found = (await listUnresolved()).map(({ name, generation }) => [
       ...[name, { generation, image, reason: null }],
     ]);
     await fleet.say({ images: Object.fromEntries(found) }, fleet.members.slice(0, 1));
   }
-  expect(await unknown()).toEqual([]);
+  expect(await listUnresolved()).toEqual([]);
 });

@@ -3,13 +3,13 @@ import { expect, test } from "vitest";
 import { deployments } from "../../../../node/src/services/deployments/index.ts";
 import { createFleet, image } from "./fleet.ts";
 
-function watched() {
+function createObservedFleet() {
   const fleet = createFleet();
   return { ...fleet, shown: async () => (await fleet.call("GET /api/v1/deployments/:name")).body };
 }
 
 test("a deployment reports that no member can resolve its tag, until one has an engine", async () => {
-  const { call, say, members, shown } = watched();
+  const { call, say, members, shown } = createObservedFleet();
   await call("POST /deploy", { image: "web:1" });
   const reason = "it has no container engine (DOCKER_SOCKET)";
   await say({ capacity: null, reason }, members.slice(0, 1));
@@ -21,7 +21,7 @@ test("a deployment reports that no member can resolve its tag, until one has an 
 });
 
 test("a deployment without room reports what it needs and what is free at each member", async () => {
-  const { call, say, shown } = watched();
+  const { call, say, shown } = createObservedFleet();
   await say();
   await call("POST /deploy", { image, replicas: 4, resources: { cpu: 2.5 } });
   expect((await shown()).waiting).toContain(
@@ -30,7 +30,7 @@ test("a deployment without room reports what it needs and what is free at each m
 });
 
 test("a unique replica at a silent member is shown as silent, and loses its URL when it must have stopped", async () => {
-  const { call, say, miss, replicas, shown } = watched();
+  const { call, say, miss, replicas, shown } = createObservedFleet();
   await say();
   await call("POST /deploy", { image, policy: { atMostOnce: true } });
   const [{ id, member } = { id: "", member: "" }] = replicas();
@@ -54,19 +54,21 @@ test.each([
   ["pareto", "pareto: ", 2],
 ])(
   "replicas are placed by the operator's strategy %s, and each names it",
-  async (strategy, why, memberCount) => {
-    const { call, say, replicas } = watched();
+  async (strategy, expectedPrefix, memberCount) => {
+    const { call, say, replicas } = createObservedFleet();
     await say();
     await call("POST /strategy", { jobs: null, containers: strategy });
     for (const name of ["web", "shop"]) await call("POST /deploy", { name, image });
     const both = [...replicas("web"), ...replicas("shop")];
-    expect(both).toMatchObject(Array(2).fill({ placement: expect.stringContaining(why) }));
+    expect(both).toMatchObject(
+      Array(2).fill({ placement: expect.stringContaining(expectedPrefix) }),
+    );
     expect(new Set(both.map(({ member }) => member)).size).toBe(memberCount);
   },
 );
 
 test("a deployment that uses nothing new is stored with exactly the fields that e48c7c7e reads", async () => {
-  const { call, cluster, members } = watched();
+  const { call, cluster, members } = createObservedFleet();
   await call("POST /deploy", { image });
   const at = cluster.at(deployments, members[0] ?? "", async () => null);
   const spec = at.read((c) => c.deployments.get("web")?.spec);

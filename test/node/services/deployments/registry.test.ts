@@ -24,14 +24,16 @@ test("a login is sent only to the registry that it was sealed for", async () => 
   const [login, image] = [{ username: "ann", password: "secret" }, "registry.example/web:1"];
   const owner = { ...chain, service: "deployments", owner: loginOwner("web", image) } as const;
   const registryAuth = await sealEnv(login, publicKey, owner);
-  const headersFor = (its: { image: string; sealedEnv?: string }, name = "web") =>
+  const headersFor = (overrides: { image: string; sealedEnv?: string }, name = "web") =>
     buildRegistryAuth(at, {
       name,
-      spec: deploymentSpec.parse({ registryAuth, ...its }),
+      spec: deploymentSpec.parse({ registryAuth, ...overrides }),
     } as Deployment);
 
-  const { "x-registry-auth": shown = "" } = await headersFor({ image: "registry.example/shop:2" });
-  expect(JSON.parse(Buffer.from(shown, "base64url").toString())).toEqual({
+  const { "x-registry-auth": authHeader = "" } = await headersFor({
+    image: "registry.example/shop:2",
+  });
+  expect(JSON.parse(Buffer.from(authHeader, "base64url").toString())).toEqual({
     ...login,
     serveraddress: "registry.example",
   });

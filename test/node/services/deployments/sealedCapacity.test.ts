@@ -16,9 +16,9 @@ const amount = fc.integer({ min: 0, max: amountMax });
 
 test("a sealed amount opens to the remainder after subtractions, even if negative", async () => {
   await fc.assert(
-    fc.asyncProperty(amount, amount, amount, async (total, taken, given) => {
-      const left = add(subtract(sealAmount(publicKey, total), taken), given);
-      const expected = total - taken + given;
+    fc.asyncProperty(amount, amount, amount, async (total, subtracted, added) => {
+      const left = add(subtract(sealAmount(publicKey, total), subtracted), added);
+      const expected = total - subtracted + added;
       fc.pre(expected <= amountMax);
       expect(sealedAmount.parse(left)).toBe(left);
       expect(await openAmount(secret, left)).toBe(expected);

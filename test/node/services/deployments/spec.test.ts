@@ -26,24 +26,30 @@ test.each([
   [{ image, health: { kind: "tcp", port: 80 } }, "expected one of the ports"],
   [{ image, health: { kind: "http", port: 80, path: "/a b" } }, "without spaces"],
   [{ image, env: Object.fromEntries([...Array(501).keys()].map((n) => [n, ""])) }, "at most 500"],
-])("an invalid spec is refused: %j", async (body, why) => {
-  const answer = await createFleet().call("POST /deploy", body);
-  expect(answer.status).toBe(400);
-  expect(JSON.stringify(answer.body)).toContain(why);
+])("an invalid spec is refused: %j", async (body, expectedMessage) => {
+  const response = await createFleet().call("POST /deploy", body);
+  expect(response.status).toBe(400);
+  expect(JSON.stringify(response.body)).toContain(expectedMessage);
 });
 
 const long = "x".repeat(16_000);
 test.each([
   ["command", { command: [long, long, long] }, "command: expected at most 32768 bytes"],
   ["env", { env: { A: long.repeat(4), B: long.repeat(4), C: long } }, "expected at most 131072"],
-])("a spec with a very long %s is refused, from a user or a contract", async (_, its, why) => {
-  const fleet = createFleet();
-  const body = { ...three, ...its };
-  for (const route of ["POST /deploy", "POST /api/v1/deployments"]) {
-    const answer = await fleet.call(route, body);
-    expect([answer.status, answer.body.detail]).toEqual([400, expect.stringContaining(why)]);
-  }
-  const args = { ...three, spec: JSON.stringify(its) };
-  await fleet.call("POST /events", { name: "ImageDeployment", args });
-  expect((await fleet.call("GET /api/v1/deployments")).body).toEqual([]);
-});
+])(
+  "a spec with a very long %s is refused, from a user or a contract",
+  async (_, overrides, expectedMessage) => {
+    const fleet = createFleet();
+    const body = { ...three, ...overrides };
+    for (const route of ["POST /deploy", "POST /api/v1/deployments"]) {
+      const response = await fleet.call(route, body);
+      expect([response.status, response.body.detail]).toEqual([
+        400,
+        expect.stringContaining(expectedMessage),
+      ]);
+    }
+    const args = { ...three, spec: JSON.stringify(overrides) };
+    await fleet.call("POST /events", { name: "ImageDeployment", args });
+    expect((await fleet.call("GET /api/v1/deployments")).body).toEqual([]);
+  },
+);

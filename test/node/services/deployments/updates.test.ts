@@ -2,19 +2,22 @@
 import { expect, test } from "vitest";
 import { deployments } from "../../../../node/src/services/deployments/index.ts";
 import { findReplicaVersion } from "../../../../node/src/services/deployments/tables.ts";
-import { createFleet, image, type Shown } from "./fleet.ts";
+import { createFleet, image, type ReplicaView } from "./fleet.ts";
 
-const imageOf = (digit: string) => `web@sha256:${digit.repeat(64)}`;
+const imageWithDigest = (digit: string) => `web@sha256:${digit.repeat(64)}`;
 
 /** A healthy deployment that was updated to a version that never becomes healthy. */
-async function stuck(its: object = {}, update: object = { image: imageOf("2") }) {
+async function startStuckUpdate(
+  overrides: object = {},
+  update: object = { image: imageWithDigest("2") },
+) {
   const fleet = createFleet();
   await fleet.say();
-  await fleet.call("POST /deploy", { name: "web", image, ...its });
+  await fleet.call("POST /deploy", { name: "web", image, ...overrides });
   await fleet.become("healthy");
   const old = fleet.replicas();
   const [{ generation } = { generation: 0 }] = old;
-  const deploy = (said: object) => fleet.call("POST /deploy", { name: "web", ...said });
+  const deploy = (changes: object) => fleet.call("POST /deploy", { name: "web", ...changes });
   await deploy(update);
   const ofOld = () => fleet.replicas().filter((each) => each.generation === generation);
   const ofNew = () => fleet.replicas().filter((each) => each.generation !== generation);
@@ -22,80 +25,87 @@ async function stuck(its: object = {}, update: object = { image: imageOf("2") })
   return { ...fleet, old, ofOld, ofNew, deploy, generation };
 }
 
-const statesOf = (replicas: readonly Shown[]) => replicas.map(({ state }) => state);
-const wantedOf = (replicas: readonly Shown[]) => replicas.filter(({ wanted }) => wanted).length;
+const listStates = (replicas: readonly ReplicaView[]) => replicas.map(({ state }) => state);
+const countWanted = (replicas: readonly ReplicaView[]) =>
+  replicas.filter(({ wanted }) => wanted).length;
 
 test("a briefly unhealthy old replica is not replaced before a new one is healthy", async () => {
-  const { become, ofOld, ofNew } = await stuck();
+  const { become, ofOld, ofNew } = await startStuckUpdate();
   for (const state of ["unhealthy", "exited"] as const) {
     await become(state, ofOld());
-    expect([wantedOf(ofOld()), wantedOf(ofNew())]).toEqual([1, 1]);
+    expect([countWanted(ofOld()), countWanted(ofNew())]).toEqual([1, 1]);
   }
   await become("healthy", ofNew());
-  expect([wantedOf(ofOld()), wantedOf(ofNew())]).toEqual([0, 1]);
+  expect([countWanted(ofOld()), countWanted(ofNew())]).toEqual([0, 1]);
 });
 
 test("old replicas are not stopped if the new one would still not fit, and lost ones are replaced", async () => {
   const resources = { memoryMb: 1_000_000 };
-  const { call, miss, old, ofOld, ofNew } = await stuck({}, { image: imageOf("2"), resources });
-  expect([wantedOf(ofOld()), ofNew().length]).toEqual([1, 0]);
+  const { call, miss, old, ofOld, ofNew } = await startStuckUpdate(
+    {},
+    { image: imageWithDigest("2"), resources },
+  );
+  expect([countWanted(ofOld()), ofNew().length]).toEqual([1, 0]);
   expect((await call("GET /api/v1/deployments/:name")).body.waiting).toContain("of memory");
   await miss(old[0]?.member ?? "", 10_000);
-  expect(statesOf(ofOld())).toEqual(["lost", "pending"]);
+  expect(listStates(ofOld())).toEqual(["lost", "pending"]);
 });
 
 test("an update stops up to maxUnavailable replicas, unhealthy ones first", async () => {
-  const its = { replicas: 3, update: { maxUnavailable: 1 } };
-  const fleet = await stuck(its, { image: "web:2" });
-  const [, ill] = fleet.old;
-  await fleet.become("unhealthy", ill === undefined ? [] : [ill]);
-  expect(wantedOf(fleet.ofOld())).toBe(3);
-  await fleet.deploy({ image: imageOf("2") });
-  expect(fleet.ofOld().filter(({ wanted }) => !wanted)).toMatchObject([{ id: ill?.id }]);
+  const overrides = { replicas: 3, update: { maxUnavailable: 1 } };
+  const fleet = await startStuckUpdate(overrides, { image: "web:2" });
+  const [, unhealthy] = fleet.old;
+  await fleet.become("unhealthy", unhealthy === undefined ? [] : [unhealthy]);
+  expect(countWanted(fleet.ofOld())).toBe(3);
+  await fleet.deploy({ image: imageWithDigest("2") });
+  expect(fleet.ofOld().filter(({ wanted }) => !wanted)).toMatchObject([{ id: unhealthy?.id }]);
 });
 
 test.each([
-  ["never gets healthy", { image: imageOf("2") }],
+  ["never gets healthy", { image: imageWithDigest("2") }],
   ["cannot be found", { image: "nosuch:2" }],
 ])("lost old replicas restart elsewhere while the new image %s", async (_, update) => {
-  const { become, miss, old, ofOld, ofNew } = await stuck({ replicas: 2 }, update);
+  const { become, miss, old, ofOld, ofNew } = await startStuckUpdate({ replicas: 2 }, update);
   const count = ofNew().length;
   await miss(old[0]?.member ?? "", 10_000);
-  expect(statesOf(ofOld())).toEqual(["lost", "healthy", "pending"]);
+  expect(listStates(ofOld())).toEqual(["lost", "healthy", "pending"]);
   await become("healthy", ofOld().slice(1));
-  expect([wantedOf(ofOld()), ofNew().length]).toEqual([2, count]);
+  expect([countWanted(ofOld()), ofNew().length]).toEqual([2, count]);
 });
 
 test("a lost at-most-once replica is replaced while its next image cannot be resolved", async () => {
   const policy = { atMostOnce: true, stopAfterDisconnectMs: 10_000 };
-  const { miss, old, ofOld } = await stuck({ policy }, { image: "nosuch:2" });
+  const { miss, old, ofOld } = await startStuckUpdate({ policy }, { image: "nosuch:2" });
   await miss(old[0]?.member ?? "", 30_000);
-  expect(statesOf(ofOld())).toEqual(["lost", "pending"]);
+  expect(listStates(ofOld())).toEqual(["lost", "pending"]);
 });
 
 test("scaling during a stuck update applies to the old version", async () => {
-  const { call, ofOld } = await stuck();
+  const { call, ofOld } = await startStuckUpdate();
   await call("PATCH /api/v1/deployments/:name", { replicas: 3 });
-  expect(wantedOf(ofOld())).toBe(3);
+  expect(countWanted(ofOld())).toBe(3);
   await call("PATCH /api/v1/deployments/:name", { replicas: 1 });
-  expect(wantedOf(ofOld())).toBe(1);
+  expect(countWanted(ofOld())).toBe(1);
 });
 
 test("updating a deployment with no replicas starts none of the old version", async () => {
-  const { ofOld, ofNew } = await stuck({ replicas: 0 }, { image: imageOf("2"), replicas: 1 });
-  expect([wantedOf(ofOld()), wantedOf(ofNew())]).toEqual([0, 1]);
+  const { ofOld, ofNew } = await startStuckUpdate(
+    { replicas: 0 },
+    { image: imageWithDigest("2"), replicas: 1 },
+  );
+  expect([countWanted(ofOld()), countWanted(ofNew())]).toEqual([0, 1]);
 });
 
 test("lost replicas are replaced by the new version once it has been healthy", async () => {
-  const { become, miss, stopAsked, ofOld, ofNew } = await stuck();
+  const { become, miss, stopAsked, ofOld, ofNew } = await startStuckUpdate();
   await become("healthy", ofNew());
   await stopAsked();
   await miss(ofNew()[0]?.member ?? "", 10_000);
-  expect([ofOld().length, statesOf(ofNew())]).toEqual([0, ["lost", "pending"]]);
+  expect([ofOld().length, listStates(ofNew())]).toEqual([0, ["lost", "pending"]]);
 });
 
 test("the old replicas' spec stays available after several failed updates", async () => {
-  const { cluster, members, deploy, generation } = await stuck();
+  const { cluster, members, deploy, generation } = await startStuckUpdate();
   await deploy({ image: "nosuch:3", health: { kind: "exec", command: ["true"] } });
   const at = cluster.at(deployments, members[0] ?? "", async () => null);
   const version = at.read((c) => findReplicaVersion(c, { deployment: "web", generation }));
@@ -103,7 +113,7 @@ test("the old replicas' spec stays available after several failed updates", asyn
 });
 
 test("a rollback returns to the last healthy version, and keeps its running replicas", async () => {
-  const { call, deploy, old, replicas, stopAsked } = await stuck({ replicas: 2 });
+  const { call, deploy, old, replicas, stopAsked } = await startStuckUpdate({ replicas: 2 });
   await deploy({ image: "nosuch:3" });
   expect((await call("GET /api/v1/deployments/:name")).body.formerImage).toBe(image);
   const { body } = await call("POST /api/v1/deployments/:name/rollback");
@@ -123,5 +133,5 @@ test.each([
   await fleet.call("POST /deploy", { name: "web", image, policy: { restart: "never" } });
   await fleet.become("exited", fleet.replicas(), exitCode);
   await fleet.miss(fleet.replicas()[0]?.member ?? "", 60_000);
-  expect(statesOf(fleet.replicas())).toEqual(expected);
+  expect(listStates(fleet.replicas())).toEqual(expected);
 });

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { createFleet } from "./fleet.ts";
 
-const imageOf = (nth: number) => `web@sha256:${String(nth).padStart(64, "0")}`;
+const imageWithDigest = (nth: number) => `web@sha256:${String(nth).padStart(64, "0")}`;
 
-async function history(healthyCount: number) {
+async function deployVersions(healthyCount: number) {
   const fleet = createFleet();
   await fleet.say();
   const settle = async (state: "healthy" | "exited") => {
@@ -11,7 +11,7 @@ async function history(healthyCount: number) {
     await fleet.stopAsked();
   };
   const deploy = async (nth: number, state: "healthy" | "exited") => {
-    await fleet.call("POST /deploy", { name: "web", image: imageOf(nth) });
+    await fleet.call("POST /deploy", { name: "web", image: imageWithDigest(nth) });
     await settle(state);
   };
   for (let nth = 1; nth <= healthyCount; nth += 1) await deploy(nth, "healthy");
@@ -32,20 +32,26 @@ async function history(healthyCount: number) {
 }
 
 test("after the rollback of a broken version, the next one goes further back", async () => {
-  const { call, deploy, versions } = await history(2);
+  const { call, deploy, versions } = await deployVersions(2);
   await deploy(3, "exited");
   expect(await versions()).toMatchObject([
-    { number: 2, image: imageOf(2), current: false, by: "ann" },
-    { number: 1, image: imageOf(1), current: false },
+    { number: 2, image: imageWithDigest(2), current: false, by: "ann" },
+    { number: 1, image: imageWithDigest(1), current: false },
   ]);
   const rollBack = async () => (await call("POST /api/v1/deployments/:name/rollback")).body;
-  expect(await rollBack()).toMatchObject({ image: imageOf(2), formerImage: imageOf(1) });
-  expect(await rollBack()).toMatchObject({ image: imageOf(1), formerImage: imageOf(2) });
+  expect(await rollBack()).toMatchObject({
+    image: imageWithDigest(2),
+    formerImage: imageWithDigest(1),
+  });
+  expect(await rollBack()).toMatchObject({
+    image: imageWithDigest(1),
+    formerImage: imageWithDigest(2),
+  });
 });
 
 test("a rollback to any listed version keeps its number, and replaces the running one once healthy", async () => {
-  const { cluster, replicas, settle, versions, rollBackTo } = await history(3);
-  expect(rollBackTo("1").body.image).toBe(imageOf(1));
+  const { cluster, replicas, settle, versions, rollBackTo } = await deployVersions(3);
+  expect(rollBackTo("1").body.image).toBe(imageWithDigest(1));
   await cluster.advance(0);
   expect(replicas().map(({ state }) => state)).toEqual(["healthy", "pending"]);
   await settle("healthy");
@@ -58,15 +64,15 @@ test("a rollback to any listed version keeps its number, and replaces the runnin
 });
 
 test("a version has the settings with which it ran last", async () => {
-  const { call, deploy, rollBackTo } = await history(2);
+  const { call, deploy, rollBackTo } = await deployVersions(2);
   rollBackTo("1");
-  await call("POST /deploy", { image: imageOf(1), spread: "require" });
+  await call("POST /deploy", { image: imageWithDigest(1), spread: "require" });
   await deploy(3, "healthy");
   expect(rollBackTo("1").body.spec.spread).toBe("require");
 });
 
 test("ten versions are kept, and an unknown number is refused with the valid ones", async () => {
-  const { versions, rollBackTo } = await history(12);
+  const { versions, rollBackTo } = await deployVersions(12);
   expect((await versions()).map(({ number }) => number)).toEqual([12, 11, 10, 9, 8, 7, 6, 5, 4, 3]);
   expect(rollBackTo("2")).toMatchObject({
     status: 404,
@@ -75,10 +81,10 @@ test("ten versions are kept, and an unknown number is refused with the valid one
 });
 
 test("scaling creates no version, and removing a deployment deletes its versions", async () => {
-  const { call, deploy, versions } = await history(2);
+  const { call, deploy, versions } = await deployVersions(2);
   await call("PATCH /api/v1/deployments/:name", { replicas: 2 });
   expect(await versions()).toHaveLength(2);
   await call("DELETE /api/v1/deployments/:name");
   await deploy(7, "healthy");
-  expect(await versions()).toMatchObject([{ number: 1, image: imageOf(7) }]);
+  expect(await versions()).toMatchObject([{ number: 1, image: imageWithDigest(7) }]);
 });

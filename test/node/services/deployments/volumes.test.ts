@@ -3,12 +3,13 @@ import { expect, test } from "vitest";
 import { createFleet, image } from "./fleet.ts";
 
 const volumes = [{ name: "data", path: "/data" }];
-type Listed = { id: string; member: string; wanted: boolean; replica: string | null };
+type VolumeView = { id: string; member: string; wanted: boolean; replica: string | null };
 
-async function running(replicas: number) {
+async function startDeployment(replicas: number) {
   const fleet = createFleet();
   await fleet.say();
-  const deploy = (its: object) => fleet.call("POST /deploy", { name: "web", image, ...its });
+  const deploy = (overrides: object) =>
+    fleet.call("POST /deploy", { name: "web", image, ...overrides });
   /** Members do all that they are asked, until nothing changes. */
   async function settle(): Promise<void> {
     const isSettled = () => fleet.replicas().every(({ state }) => state === "healthy");
@@ -27,13 +28,13 @@ async function running(replicas: number) {
     deploy,
     settle,
     used: () => fleet.replicas().flatMap(({ id }) => fleet.rowOf(`web/${id}`)?.volumes ?? []),
-    listed: (): readonly Listed[] => fleet.cluster.call("GET /api/v1/volumes").body,
+    listed: (): readonly VolumeView[] => fleet.cluster.call("GET /api/v1/volumes").body,
     shown: async () => (await fleet.call("GET /api/v1/deployments/:name")).body,
     async removeVolume(id = "", force = "false") {
-      const asked = { params: { name: "web", id }, query: { force }, caller: "ann" };
-      const answer = fleet.cluster.call("DELETE /api/v1/deployments/:name/volumes/:id", asked);
+      const request = { params: { name: "web", id }, query: { force }, caller: "ann" };
+      const response = fleet.cluster.call("DELETE /api/v1/deployments/:name/volumes/:id", request);
       await fleet.cluster.advance(0);
-      return answer;
+      return response;
     },
   };
 }
@@ -41,7 +42,7 @@ async function running(replicas: number) {
 test("replicas keep the same volumes through any sequence of updates and scaling", async () => {
   const change = fc.record({ replicas: fc.nat(3), version: fc.nat(2) });
   const property = fc.asyncProperty(fc.array(change, { maxLength: 6 }), async (changes) => {
-    const fleet = await running(1);
+    const fleet = await startDeployment(1);
     const seen = new Map([[1, fleet.used()]]);
     for (const { replicas, version } of changes) {
       await fleet.deploy({ replicas, env: { VERSION: `${version}` } });
@@ -58,7 +59,7 @@ test("replicas keep the same volumes through any sequence of updates and scaling
 });
 
 test("an update stops one replica at a time", async () => {
-  const { deploy, replicas } = await running(3);
+  const { deploy, replicas } = await startDeployment(3);
   await deploy({ env: { VERSION: "2" } });
   expect(
     replicas()
@@ -68,7 +69,7 @@ test("an update stops one replica at a time", async () => {
 });
 
 test("an update proceeds beside the replicas of other deployments", async () => {
-  const { call, deploy, settle, replicas, shown } = await running(1);
+  const { call, deploy, settle, replicas, shown } = await startDeployment(1);
   await call("POST /deploy", { name: "shop", image, replicas: 3 });
   await deploy({ env: { VERSION: "2" } });
   await settle();
@@ -76,7 +77,7 @@ test("an update proceeds beside the replicas of other deployments", async () => 
 });
 
 test("a replica stays with a silent member, and no update stops another one meanwhile", async () => {
-  const { deploy, miss, say, replicas, shown } = await running(2);
+  const { deploy, miss, say, replicas, shown } = await startDeployment(2);
   const before = replicas();
   await miss(before[0]?.member ?? "", 3_600_000);
   expect((await shown()).replicas).toMatchObject([
@@ -92,7 +93,7 @@ test("a replica stays with a silent member, and no update stops another one mean
 });
 
 test("a replica starts elsewhere with an empty volume only if the volume's removal is forced", async () => {
-  const { miss, say, listed, replicas, removeVolume } = await running(1);
+  const { miss, say, listed, replicas, removeVolume } = await startDeployment(1);
   const [{ id, member } = { id: "", member: "" }] = listed();
   await miss(member, 10_000);
   expect((await removeVolume(id)).body.code).toBe("volume.used");
@@ -110,7 +111,7 @@ test("a replica starts elsewhere with an empty volume only if the volume's remov
 });
 
 test("volumes outlast their deployment, and the next one of that name gets them", async () => {
-  const { call, say, members, deploy, settle, listed, used } = await running(2);
+  const { call, say, members, deploy, settle, listed, used } = await startDeployment(2);
   const before = used().toSorted();
   const gone = listed().map(({ replica }) => `web/${replica}`);
   await call("DELETE /api/v1/deployments/:name");
@@ -127,7 +128,7 @@ test.each([
   [{ volumes, update: { maxUnavailable: 0 } }, "maxUnavailable above 0"],
   [{ volumes: [{ name: "../a", path: "/data" }] }, "expected at most 40 letters"],
   [{ volumes: [{ name: "a", path: "/x/../proc" }] }, "volumes: expected folders without"],
-])("invalid volumes are refused: %j", async (its, why) => {
-  const { status, body } = await createFleet().call("POST /deploy", { image, ...its });
-  expect([status, body.detail]).toEqual([400, expect.stringContaining(why)]);
+])("invalid volumes are refused: %j", async (overrides, expectedMessage) => {
+  const { status, body } = await createFleet().call("POST /deploy", { image, ...overrides });
+  expect([status, body.detail]).toEqual([400, expect.stringContaining(expectedMessage)]);
 });

@@ -52,19 +52,19 @@ test("data with overlapping offsets is treated as a mismatch", () => {
   const event = "event Said(bytes[] parts)";
   const [topic = ""] = Object.keys(eventsByTopic([event]));
   const word = (value: number) => value.toString(16).padStart(64, "0");
-  const said = (offsets: readonly number[], parts: string) => {
+  const decodeWithOffsets = (offsets: readonly number[], parts: string) => {
     const data = [32, offsets.length, ...offsets].map(word).join("");
     return createLogDecoder(eventsByTopic([event]))({ topics: [topic], data: `0x${data}${parts}` });
   };
   const part = word(32) + "ab".repeat(32);
-  expect(said([64, 128], part + part).args).toEqual({
+  expect(decodeWithOffsets([64, 128], part + part).args).toEqual({
     parts: Array(2).fill(`0x${part.slice(64)}`),
   });
-  expect(said([64, 64], part).args).toBeNull();
-  expect(said([64, 2 ** 255], part + part).args).toBeNull();
+  expect(decodeWithOffsets([64, 64], part).args).toBeNull();
+  expect(decodeWithOffsets([64, 2 ** 255], part + part).args).toBeNull();
 });
 
-const whole: fc.Arbitrary<{ type: string; value: unknown }> = fc.letrec((tie) => ({
+const abiValues: fc.Arbitrary<{ type: string; value: unknown }> = fc.letrec((tie) => ({
   one: fc.oneof(
     { maxDepth: 3 },
     fc.record({
@@ -87,7 +87,7 @@ const whole: fc.Arbitrary<{ type: string; value: unknown }> = fc.letrec((tie) =>
 
 test("any data encoded as Solidity does passes the overlap check", () => {
   fc.assert(
-    fc.property(fc.array(whole, { minLength: 1, maxLength: 3 }), (parts) => {
+    fc.property(fc.array(abiValues, { minLength: 1, maxLength: 3 }), (parts) => {
       const types = AbiParameters.from(parts.map(({ type }, at) => `${type} a${at}`).join(", "));
       const data = AbiParameters.encode(types, parts.map(({ value }) => value) as never);
       expect(() => requireNoOverlap(types, data)).not.toThrow();

@@ -35,7 +35,7 @@ notes
     c.chainCursors.set("stall", { ...cursor, total });
   });
 
-function begin() {
+function setUp() {
   const chain = plainChain();
   const cluster = inMemory([events, notes], undefined, (_of, run) => withDeadline(100, run));
   const body = { address: shop, events: [paid], startBlock: 0 };
@@ -54,7 +54,7 @@ function begin() {
 }
 
 test("an event whose handler fails or times out is skipped and listed", async () => {
-  const { chain, cluster, look, get } = begin();
+  const { chain, cluster, look, get } = setUp();
   chain.mine([1]);
   chain.mine([unlucky, 2, endless, 3]);
   await look().catch(() => undefined);
@@ -79,7 +79,7 @@ test("an event whose handler fails or times out is skipped and listed", async ()
 });
 
 test("long events are truncated, and only the newest events are kept", async () => {
-  const { chain, cluster, look, get } = begin();
+  const { chain, cluster, look, get } = setUp();
   chain.mine([1]);
   await look();
   cluster.call("POST /old", { body: 10_001 });
@@ -94,7 +94,7 @@ test("long events are truncated, and only the newest events are kept", async () 
 
 test("events are kept for a disabled service until it has handled them", async () => {
   keepEventsFor(["absent"]);
-  const { chain, cluster, look, get } = begin();
+  const { chain, cluster, look, get } = setUp();
   chain.mine([1]);
   await look();
   cluster.call("POST /absent");
@@ -107,7 +107,7 @@ test("events are kept for a disabled service until it has handled them", async (
 });
 
 test("a source is read again from the start if the chain reverts more events than are stored", async () => {
-  const { chain, cluster, look, get } = begin();
+  const { chain, cluster, look, get } = setUp();
   chain.mine([1]);
   chain.mine([2]);
   await look();

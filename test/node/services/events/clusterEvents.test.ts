@@ -17,7 +17,7 @@ const noting = service("noting", clusterEventTables).command(
   },
 );
 
-function begin() {
+function setUp() {
   const cluster = inMemory([events, noting]);
   const listed = (query: object): number[] =>
     cluster.call("GET /api/v1/events", { query }).body.map(({ nth }: { nth: number }) => nth);
@@ -26,7 +26,7 @@ function begin() {
 }
 
 test("cluster events are found by name, unless a followed contract has an event of that name", () => {
-  const { cluster, listed } = begin();
+  const { cluster, listed } = setUp();
   expect([listed({ name: "JobAssigned" }), listed({})]).toEqual([[1], []]);
   const body = { address: `0x${"11".repeat(20)}`, events: ["event JobAssigned(uint256 id)"] };
   cluster.call("PUT /api/v1/events/sources/:name", { params: { name: "mine" }, body });
@@ -34,7 +34,7 @@ test("cluster events are found by name, unless a followed contract has an event 
 });
 
 test("the last 10,000 cluster events are stored, newest first", () => {
-  const { cluster, listed } = begin();
+  const { cluster, listed } = setUp();
   cluster.call("POST /note", { body: 9_999 });
   expect(listed({ source: "cluster" })).toEqual([10_000, 1]);
   cluster.call("POST /note");

@@ -9,9 +9,16 @@ import {
 } from "../../../../node/src/services/events/handlers.ts";
 import { events, reports } from "../../../../node/src/services/events/index.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
-import { type Lie, type PlainChain, paid, plainChain, shop, tooLong } from "./plainChain.ts";
+import {
+  type Falsification,
+  type PlainChain,
+  paid,
+  plainChain,
+  shop,
+  tooLong,
+} from "./plainChain.ts";
 
-/** What a service makes of the events: the payments that are valid, and everything that it was told. */
+/** A service that records the valid payments, and every event that it was given. */
 const books = service("books", {
   ...onChain,
   payments: table(z.string()),
@@ -39,25 +46,25 @@ onEvents(books, "shop", (event, c) => {
   }
 });
 books.query("GET /payments", ({ payments }) => Object.fromEntries(payments.entries()));
-books.query("GET /heard", ({ heard }) => [...heard.entries()].map(([, said]) => said));
+books.query("GET /heard", ({ heard }) => [...heard.entries()].map(([, entry]) => entry));
 
 type Stats = { readonly sources: { readonly shop: { block: number; total: number } } };
 
-function begin(chain: PlainChain) {
+function setUp(chain: PlainChain) {
   const cluster = inMemory([events, books]);
   const body = { address: shop, events: [paid], startBlock: 0 };
   cluster.call("PUT /api/v1/events/sources/:name", { params: { name: "shop" }, body });
   const { members } = cluster.cluster;
-  const memories = members.map(createPollState);
+  const pollStates = members.map(createPollState);
   return {
     cluster,
     /** The members read the chain, one after the other. */
     async look(which = [0, 1, 2], as: Parameters<PlainChain["rpc"]>[0] = {}) {
       for (const member of which) {
         const at = cluster.at(events, members[member] ?? "", chain.rpc(as));
-        const memory = memories[member] ?? createPollState();
-        memory.polls.clear();
-        const { problems } = await pollAllSources(at, reports, memory);
+        const pollState = pollStates[member] ?? createPollState();
+        pollState.polls.clear();
+        const { problems } = await pollAllSources(at, reports, pollState);
         if (as.lies === undefined && as.lateLogs === undefined)
           expect(problems.filter((one) => !one.includes("quorum"))).toEqual([]);
       }
@@ -76,7 +83,7 @@ function begin(chain: PlainChain) {
 
 test("an event counts once two of three members saw it, and not before", async () => {
   const chain = plainChain();
-  const { look, confirmed, get } = begin(chain);
+  const { look, confirmed, get } = setUp(chain);
   chain.mine([7]);
   await look([0]);
   expect(confirmed()).toEqual([]);
@@ -91,7 +98,7 @@ test.each([
   ["all members, and a report is due", 500, [0, 1, 2]],
 ])("an event is not lost if its logs come late for %s", async (_, blocksBefore, late) => {
   const chain = plainChain();
-  const { look, confirmed } = begin(chain);
+  const { look, confirmed } = setUp(chain);
   for (let mined = 0; mined < blocksBefore; mined += 1) chain.mine();
   chain.mine([7]);
   await look([0, 1, 2].filter((member) => !late.includes(member)));
@@ -106,7 +113,7 @@ test.each(["events", "blocks"] as const)(
   "an alarm names a member whose endpoint lies about %s",
   async (lies) => {
     const chain = plainChain();
-    const { look, confirmed, get, cluster } = begin(chain);
+    const { look, confirmed, get, cluster } = setUp(chain);
     chain.mine([7]);
     for (const _ of [1, 2]) {
       await look([2], { lies });
@@ -127,7 +134,7 @@ test.each(["events", "blocks"] as const)(
 
 test("a failing handler is retried, blocks later events, and is listed", async () => {
   const chain = plainChain();
-  const { look, get, cluster } = begin(chain);
+  const { look, get, cluster } = setUp(chain);
   chain.mine([7, 8]);
   failures = 2;
   await look();
@@ -142,16 +149,16 @@ test("a failing handler is retried, blocks later events, and is listed", async (
       error: "the books are closed",
     },
   ]);
-  const asked = (query: object) => get("/api/v1/events/unprocessed", query);
-  expect(asked({ limit: "1" })).toHaveLength(1);
-  expect([asked({ skip: "1" }), asked({ name: "Other" })]).toEqual([[], []]);
+  const listUnprocessed = (query: object) => get("/api/v1/events/unprocessed", query);
+  expect(listUnprocessed({ limit: "1" })).toHaveLength(1);
+  expect([listUnprocessed({ skip: "1" }), listUnprocessed({ name: "Other" })]).toEqual([[], []]);
   await cluster.advance(60_000);
   expect(get("/heard")).toEqual(["confirmed 1", "confirmed 2"]);
 });
 
 test("events that exceed one log entry are handled one by one", async () => {
   const chain = plainChain();
-  const { look, get, cluster } = begin(chain);
+  const { look, get, cluster } = setUp(chain);
   chain.mine([heavy, heavy]);
   // The time for an entry may end before the second event.
   await look().catch(() => undefined);
@@ -164,7 +171,7 @@ test("events that exceed one log entry are handled one by one", async () => {
 
 test("a reorganisation reverts the events of the replaced blocks, and no older ones", async () => {
   const chain = plainChain();
-  const { look, get, confirmed } = begin(chain);
+  const { look, get, confirmed } = setUp(chain);
   for (const amount of [1, 2, 3, 4]) chain.mine([amount]);
   await look();
   chain.rollBack(2);
@@ -182,35 +189,35 @@ test("a reorganisation reverts the events of the replaced blocks, and no older o
 
 test("a block with more events than a response or report holds is reported in parts", async () => {
   const chain = plainChain();
-  const { look, get, confirmed } = begin(chain);
+  const { look, get, confirmed } = setUp(chain);
   const many = Array.from({ length: 1_200 }, (_, at) => 10 + at);
-  const reached = () => (get("/api/v1/events/summary/stats") as Stats).sources.shop;
+  const getProgress = () => (get("/api/v1/events/summary/stats") as Stats).sources.shop;
   chain.mine([1]);
   chain.mine(many);
   chain.mine([2]);
   await look();
-  const { block, total: first } = reached();
+  const { block, total: first } = getProgress();
   await look();
-  const { total: told } = reached();
+  const { total: secondTotal } = getProgress();
   expect(block).toBe(2);
-  expect(1 < first && first < told && told < many.length).toBe(true);
+  expect(1 < first && first < secondTotal && secondTotal < many.length).toBe(true);
   // The block disappears after two parts of it were reported, and comes back as another one.
   chain.rollBack(2);
   for (const amounts of [many, [3]]) chain.mine(amounts);
   for (let round = 0; round < 9; round += 1) await look();
-  expect(reached()).toMatchObject({ block: 3, total: told + many.length + 1 });
+  expect(getProgress()).toMatchObject({ block: 3, total: secondTotal + many.length + 1 });
   expect(Object.values(get("/payments") as object)).toEqual(
     chain.events().map(({ block: at, amount }) => `${at} ${amount}`),
   );
   const heard = get("/heard") as string[];
-  expect(heard.filter((one) => one.startsWith("reverted"))).toHaveLength(told - 1);
+  expect(heard.filter((one) => one.startsWith("reverted"))).toHaveLength(secondTotal - 1);
   expect(new Set(heard).size).toBe(heard.length);
   expect(confirmed()).toEqual(chain.events().slice(-1_000));
 });
 
 test("an event that is too long for a report is truncated by its ABI", async () => {
   const chain = plainChain();
-  const { look, get } = begin(chain);
+  const { look, get } = setUp(chain);
   chain.mine([tooLong, 1]);
   await look();
   expect(get("/api/v1/events")).toMatchObject([
@@ -221,31 +228,31 @@ test("an event that is too long for a report is truncated by its ABI", async () 
 
 test("a contract is followed until it is deleted, and from the start when it is added again", async () => {
   const chain = plainChain();
-  const { look, confirmed, cluster } = begin(chain);
-  const ask = (method: "PUT" | "DELETE", name: string, body?: object) =>
+  const { look, confirmed, cluster } = setUp(chain);
+  const callSource = (method: "PUT" | "DELETE", name: string, body?: object) =>
     cluster.call(`${method} /api/v1/events/sources/:name`, { params: { name }, body });
   const source = { address: shop, events: [paid], startBlock: 0 };
   chain.mine([7]);
   await look();
-  expect(ask("PUT", "shop", source).status).toBe(200);
-  expect(ask("PUT", "shop", { ...source, startBlock: 1 }).body).toMatchObject({
+  expect(callSource("PUT", "shop", source).status).toBe(200);
+  expect(callSource("PUT", "shop", { ...source, startBlock: 1 }).body).toMatchObject({
     code: "source.exists",
   });
-  expect(ask("PUT", "other", { ...source, events: ["event Paid(uit)"] }).status).toBe(400);
-  expect(ask("PUT", "a/b", source).status).toBe(400);
-  expect(ask("DELETE", "membership").body).toMatchObject({ code: "source.builtIn" });
+  expect(callSource("PUT", "other", { ...source, events: ["event Paid(uit)"] }).status).toBe(400);
+  expect(callSource("PUT", "a/b", source).status).toBe(400);
+  expect(callSource("DELETE", "membership").body).toMatchObject({ code: "source.builtIn" });
 
-  expect(ask("DELETE", "shop").status).toBe(204);
+  expect(callSource("DELETE", "shop").status).toBe(204);
   await cluster.advance(0);
   expect(confirmed()).toEqual([]);
-  expect(ask("PUT", "shop", source).status).toBe(200);
+  expect(callSource("PUT", "shop", source).status).toBe(200);
   await look();
   expect(confirmed()).toEqual(chain.events());
 });
 
 test("a source accepts a whole artifact, and more events of its contract later", async () => {
   const chain = plainChain();
-  const { cluster, look } = begin(chain);
+  const { cluster, look } = setUp(chain);
   const put = (events: unknown) =>
     cluster.call("PUT /api/v1/events/sources/:name", {
       params: { name: "proxy" },
@@ -281,13 +288,13 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ rollBack: fc.integer({ min: 1, max: 12 }) }) },
   { weight: 1, arbitrary: fc.record({ fails: fc.nat({ max: 3 }) }) },
 );
-const lie = fc.constantFrom<(Lie | undefined)[]>("events", "blocks", undefined);
+const lie = fc.constantFrom<(Falsification | undefined)[]>("events", "blocks", undefined);
 
 test("the event table equals a fresh index after any sequence of faults", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { size: "max", maxLength: 50 }), lie, async (steps, lies) => {
       const chain = plainChain();
-      const { look, get, confirmed, cluster } = begin(chain);
+      const { look, get, confirmed, cluster } = setUp(chain);
       for (const one of steps) {
         if ("mine" in one) chain.mine(one.mine);
         else if ("fails" in one) failures = one.fails;
@@ -305,7 +312,7 @@ test("the event table equals a fresh index after any sequence of faults", async 
       // The third member is dead from now on. A chain that was rolled back grows beyond its former length.
       for (let mined = 0; mined < 70; mined += 1) chain.mine(mined % 7 === 0 ? [mined] : []);
       for (let round = 0; round < 6; round += 1) await look([0, 1]);
-      // Two large events fill a report, so each look brings only so many.
+      // Two large events fill a report, so each poll brings only so many.
       const isBehind = () => (confirmed() as unknown[]).length < chain.events().length;
       for (let round = 0; round < 100 && isBehind(); round += 1) await look([0, 1]);
       await cluster.advance(3_600_000);

@@ -19,9 +19,9 @@ const followed = {
 
 /** @param stateFrom the first block whose state the endpoint still has */
 function endpoint(stateFrom: number) {
-  const asked: string[] = [];
+  const methods: string[] = [];
   const rpc: Rpc = async (method, [first, second]) => {
-    asked.push(method);
+    methods.push(method);
     if (method === "eth_getLogs") return [];
     if (method === "eth_getBlockByNumber") {
       return { number: first, hash: first, timestamp: first };
@@ -29,21 +29,21 @@ function endpoint(stateFrom: number) {
     if (Number(second) < stateFrom) throw new Error("missing trie node");
     return Number(second) < deployedAt ? "0x" : "0x60";
   };
-  return { rpc, asked };
+  return { rpc, asked: methods };
 }
 
 test("blocks from before a contract was deployed are not read for its events", async () => {
-  const { rpc, asked } = endpoint(0);
+  const { rpc, asked: methods } = endpoint(0);
   const found = await readSource(rpc, { head, confirmations: 1 }, followed);
   expect(found).toMatchObject({ seen: { blocks: [{ block: 21_900_000 }], logs: [] } });
-  expect(asked).not.toContain("eth_getLogs");
+  expect(methods).not.toContain("eth_getLogs");
 });
 
 test("all blocks are read if the endpoint has no old state", async () => {
-  const { rpc, asked } = endpoint(23_000_000);
+  const { rpc, asked: methods } = endpoint(23_000_000);
   const found = await readSource(rpc, { head, confirmations: 1 }, followed);
   expect(found).toMatchObject({ seen: { blocks: [{ block: 100_000 }] } });
-  expect(asked).toContain("eth_getLogs");
+  expect(methods).toContain("eth_getLogs");
 });
 
 test("an endpoint that lacks a confirmed block causes an error, not a reorganisation", async () => {
@@ -63,19 +63,19 @@ test("a block that is reported in many parts is not fetched again for each", asy
     if (takeItem !== undefined) readings += 1;
     return chain.rpc()(method, params, takeItem);
   };
-  const [told, memory] = [[] as number[], createLogCache()];
+  const [reported, logCache] = [[] as number[], createLogCache()];
   const newest = { block: 1, hash: chain.blocks[1]?.hash ?? "", timestamp: 2 };
   let { cursor }: Parameters<typeof readSource>[2] = followed;
-  let looks = 0;
-  for (; cursor.block < 1 || cursor.upTo !== undefined; looks += 1) {
+  let polls = 0;
+  for (; cursor.block < 1 || cursor.upTo !== undefined; polls += 1) {
     const of = { ...followed, events: { [topic]: paid }, cursor };
-    const found = await readSource(rpc, { head: newest, confirmations: 1 }, of, memory);
+    const found = await readSource(rpc, { head: newest, confirmations: 1 }, of, logCache);
     if (found === null || !("seen" in found)) throw new Error("nothing was seen");
-    told.push(...found.seen.logs.map(({ data }) => Number(data.slice(0, 66))));
+    reported.push(...found.seen.logs.map(({ data }) => Number(data.slice(0, 66))));
     cursor = found.seen.blocks.at(-1) ?? cursor;
   }
-  expect(told).toEqual(amounts);
-  expect(looks).toBeGreaterThan(50);
+  expect(reported).toEqual(amounts);
+  expect(polls).toBeGreaterThan(50);
   expect(readings).toBe(2);
-  expect(memory.ahead.size).toBe(0);
+  expect(logCache.ahead.size).toBe(0);
 });

@@ -3,17 +3,17 @@ import { expect, test } from "vitest";
 import { failover } from "../../../../node/src/chain/endpoints/failover.ts";
 import { RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { createLogCache, readLogs } from "../../../../node/src/services/events/logs.ts";
-import { skippingPauses } from "../../../support/pauses.ts";
+import { skipPauses } from "../../../support/pauses.ts";
 import { paid, shop, topic } from "./plainChain.ts";
 
-skippingPauses();
+skipPauses();
 
 const to = 20_000;
 const refusal = (code: number, message: string) =>
   new RpcRefusal(code, message, null, { method: "eth_getLogs", status: 200 });
 
 /**
- * Reads all blocks, in as many looks as it takes.
+ * Reads all blocks, in as many polls as it takes.
  *
  * @param refuse the error for the call of that number, from 1, and for a range of so many blocks
  * @returns the sizes of the ranges that the endpoint was asked for
@@ -32,11 +32,11 @@ async function read(refuse: (call: number, blocks: number) => RpcRefusal | null)
       },
     },
   ]);
-  const memory = createLogCache();
+  const logCache = createLogCache();
   let cursor = { block: 0, hash: "", timestamp: 0 };
   while (cursor.block < to) {
     const of = { source: "shop", address: shop, events: { [topic]: paid }, cursor };
-    const found = await readLogs(call, of, { to, settled: to, wanted: 0 }, memory).catch(
+    const found = await readLogs(call, of, { to, settled: to, wanted: 0 }, logCache).catch(
       () => null,
     );
     cursor = { ...cursor, block: found?.end ?? cursor.block };

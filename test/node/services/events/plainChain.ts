@@ -8,7 +8,7 @@ export const paid = "event Paid(uint256 amount)";
 export const shop = `0x${"5c".repeat(20)}`;
 export const topic = AbiEvent.getSelector(paid);
 
-export type Lie = "events" | "blocks";
+export type Falsification = "events" | "blocks";
 type Block = { readonly hash: string; readonly amounts: readonly number[] };
 export type PlainChain = {
   readonly blocks: readonly Block[];
@@ -20,41 +20,41 @@ export type PlainChain = {
   events(): readonly { readonly block: number; readonly hash: string; readonly amount: string }[];
   rpc(as?: {
     readonly lag?: number;
-    /** By so many blocks, logs come later than their block. */
+    /** Number of blocks by which logs lag behind their block. */
     readonly lateLogs?: number;
-    readonly lies?: Lie | undefined;
+    readonly lies?: Falsification | undefined;
   }): Rpc;
 };
 
-const hashOf = (...parts: readonly unknown[]) =>
+const hashParts = (...parts: readonly unknown[]) =>
   `0x${createHash("sha256").update(JSON.stringify(parts)).digest("hex")}`;
-const shown = (hash: string, lies: Lie | undefined) =>
-  lies === "blocks" ? hashOf("a lie", hash) : hash;
+const reportedHash = (hash: string, lies: Falsification | undefined) =>
+  lies === "blocks" ? hashParts("a lie", hash) : hash;
 const hex = (value: number) => `0x${value.toString(16)}`;
 const secondsBetween = 2;
 /** Some events have more data than their ABI says. Two of these fill a report. */
-const bytesBeyond = (amount: number) =>
+const extraBytes = (amount: number) =>
   amount === tooLong ? 300_000 : amount > 6 && amount < 10 ? 25_000 : 0;
 export const tooLong = 5_000;
-const answeredMax = 1_000;
+const logsPerResponseMax = 1_000;
 
 const tooLarge = (reason: string) => new ClusterError({ code: "chain.tooLarge", reason }, reason);
 
 export function plainChain(): PlainChain {
-  const blocks: Block[] = [{ hash: hashOf(0), amounts: [] }];
+  const blocks: Block[] = [{ hash: hashParts(0), amounts: [] }];
   let mined = 0;
 
-  function logsOf(number: number, lies: Lie | undefined): object[] {
+  function listLogs(number: number, lies: Falsification | undefined): object[] {
     const { hash = "", amounts = [] } = blocks[number] ?? {};
     const extra = lies === "events" ? 1 : 0;
     return amounts.map((amount, at) => ({
       blockNumber: hex(number),
-      blockHash: shown(hash, lies),
+      blockHash: reportedHash(hash, lies),
       logIndex: hex(at),
-      transactionHash: hashOf(hash, at),
+      transactionHash: hashParts(hash, at),
       address: shop,
       topics: [topic],
-      data: `0x${(amount + extra).toString(16).padStart(64, "0")}${"00".repeat(bytesBeyond(amount))}`,
+      data: `0x${(amount + extra).toString(16).padStart(64, "0")}${"00".repeat(extraBytes(amount))}`,
     }));
   }
 
@@ -62,7 +62,7 @@ export function plainChain(): PlainChain {
     blocks,
     mine(amounts = []) {
       mined += 1;
-      blocks.push({ hash: hashOf(mined), amounts });
+      blocks.push({ hash: hashParts(mined), amounts });
     },
     rollBack(depth) {
       blocks.length = Math.max(1, blocks.length - depth);
@@ -80,22 +80,23 @@ export function plainChain(): PlainChain {
           const { hash } = blocks[number] ?? {};
           if (hash === undefined || number > newest) return null;
           const timestamp = hex(number * secondsBetween);
-          const parentHash = shown(blocks[number - 1]?.hash ?? "", lies);
-          return { number: hex(number), hash: shown(hash, lies), parentHash, timestamp };
+          const parentHash = reportedHash(blocks[number - 1]?.hash ?? "", lies);
+          return { number: hex(number), hash: reportedHash(hash, lies), parentHash, timestamp };
         }
         const { address, fromBlock, toBlock, blockHash } = first as Record<string, string>;
         if (address !== shop) return [];
         if (blockHash !== undefined) {
-          const number = blocks.findIndex(({ hash }) => shown(hash, lies) === blockHash);
+          const number = blocks.findIndex(({ hash }) => reportedHash(hash, lies) === blockHash);
           if (number < 0 || number > newest - lateLogs) throw new Error("unknown block");
-          logsOf(number, lies).every((one) => takeItem?.(one));
+          listLogs(number, lies).every((one) => takeItem?.(one));
           return [];
         }
         const [from, to] = [Number(fromBlock), Math.min(Number(toBlock), newest - lateLogs)];
         if (to - from >= 10) throw tooLarge("a range of at most 10 blocks, please");
         const range = Array.from({ length: Math.max(0, to - from + 1) }, (_, at) => from + at);
-        const logs = range.flatMap((number) => logsOf(number, lies));
-        if (logs.length > answeredMax) throw tooLarge(`more than ${answeredMax} logs`);
+        const logs = range.flatMap((number) => listLogs(number, lies));
+        if (logs.length > logsPerResponseMax)
+          throw tooLarge(`more than ${logsPerResponseMax} logs`);
         return logs;
       },
   };

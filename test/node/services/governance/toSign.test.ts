@@ -1,4 +1,4 @@
-/** What wallets are asked to sign, as the contracts read it. */
+/** The transactions that wallets are asked to sign, decoded as the contracts decode them. */
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
 import {
@@ -42,62 +42,64 @@ const chain = service("chain", {
   tallies: table(z.any(), { key: "dstack-cluster/governance/tallies" }),
 }).command("POST /made", { body: z.null() }, (c) => {
   for (const [source, { at: contract }] of Object.entries(contracts)) {
-    const place = { block: 1, blockHash: "0x00", transaction: "0x00", logIndex: 0 };
-    const event = { source, nth: 1, name: "Made", args: {}, contract, ...place };
+    const position = { block: 1, blockHash: "0x00", transaction: "0x00", logIndex: 0 };
+    const event = { source, nth: 1, name: "Made", args: {}, contract, ...position };
     c.chainEvents.set(newestFirst(source, 1), { ...event, state: "confirmed" });
   }
   const calls = [{ to: `0x${"99".repeat(20)}`, value: "5", data: "0x1234" }];
-  const its = { proposer, description: "pay", isCut: false, startsAt: 1, endsAt: 2 };
+  const fields = { proposer, description: "pay", isCut: false, startsAt: 1, endsAt: 2 };
   const open = { descriptionHash: `0x${"ab".repeat(32)}`, readyAt: null, outcome: null };
-  for (const [id, { yes = "0", ...other }] of Object.entries<Its>(proposals)) {
+  for (const [id, { yes = "0", ...other }] of Object.entries<ProposalFields>(proposals)) {
     // This table has only the beginning of their text and calls.
-    c.proposals.set(id, { id, ...its, calls: [], ...open, ...other });
+    c.proposals.set(id, { id, ...fields, calls: [], ...open, ...other });
     c.proposed.set(id, { description: "pay", isCut: false, calls });
     c.tallies.set(id, { against: "0", for: yes, abstain: "0", voters: 1 });
   }
 });
-type Its = { readonly yes?: string; readonly [other: string]: unknown };
+type ProposalFields = { readonly yes?: string; readonly [other: string]: unknown };
 
-function ask(what: string, body: object) {
+function prepare(action: string, body: object) {
   const cluster = inMemory([governance, chain]);
   cluster.call("POST /made", { body: null });
-  return cluster.call(`POST /api/v1/governance/${what}`, { body });
+  return cluster.call(`POST /api/v1/governance/${action}`, { body });
 }
 
-function read({ to, value, data }: Call) {
+function decodeCall({ to, value, data }: Call) {
   const found = Object.entries(contracts).find(([, { at }]) => at === to) ?? expect.fail();
   const item = AbiFunction.fromAbi(found[1].abi as readonly unknown[], data) as never;
   const { name } = item as { readonly name: string };
   return [found[0], name, AbiFunction.decodeData(item, data), value] as const;
 }
 
-const signed = (what: string, body: object) => {
-  const { chainId, toSign } = ask(what, body).body as { chainId: number; toSign: Call[] };
+const decodeTransactions = (action: string, body: object) => {
+  const { chainId, toSign } = prepare(action, body).body as { chainId: number; toSign: Call[] };
   expect(chainId).toBe(inMemory([]).cluster.chainId);
-  return toSign.map(read);
+  return toSign.map(decodeCall);
 };
 
 test("staking returns an approval followed by the stake transaction", () => {
   const amount = 10n ** 20n;
-  expect(signed("stake", { amount: `${amount}` })).toEqual([
+  expect(decodeTransactions("stake", { amount: `${amount}` })).toEqual([
     ["clustertoken", "approve", [contracts.staking.at, amount], "0x0"],
     ["staking", "stake", [amount], "0x0"],
   ]);
-  expect(signed("unstake", { amount: "7" })).toEqual([["staking", "unstake", [7n], "0x0"]]);
-  expect(signed("withdraw", {})).toEqual([["staking", "withdraw", undefined, "0x0"]]);
-  expect(signed("claim", { account: proposer })).toEqual([
+  expect(decodeTransactions("unstake", { amount: "7" })).toEqual([
+    ["staking", "unstake", [7n], "0x0"],
+  ]);
+  expect(decodeTransactions("withdraw", {})).toEqual([["staking", "withdraw", undefined, "0x0"]]);
+  expect(decodeTransactions("claim", { account: proposer })).toEqual([
     ["staking", "claim", [proposer.toLowerCase()], "0x0"],
   ]);
 });
 
 test("votes and proposals are transactions to the governor", () => {
-  expect(signed("vote", { proposal: "21", side: "for", reason: "why not" })).toEqual([
+  expect(decodeTransactions("vote", { proposal: "21", side: "for", reason: "why not" })).toEqual([
     ["governor", "castVoteWithReason", [21n, 1, "why not"], "0x0"],
   ]);
   const to = `0x${"99".repeat(20)}`;
   const proposal = { proposer, description: "pay", calls: [{ to, value: "5" }] };
   const description = `pay#proposer=${proposer.toLowerCase()}`;
-  expect(signed("proposals", proposal)).toEqual([
+  expect(decodeTransactions("proposals", proposal)).toEqual([
     ["governor", "propose", [[to], [5n], ["0x"], description], "0x0"],
   ]);
 });
@@ -106,14 +108,14 @@ test("queue and execute transactions contain the whole proposal", () => {
   const to = `0x${"99".repeat(20)}`;
   const hash = `0x${"ab".repeat(32)}`;
   for (const step of ["queue", "execute"]) {
-    expect(signed(step, { proposal: "12" })).toEqual([
+    expect(decodeTransactions(step, { proposal: "12" })).toEqual([
       ["governor", step, [[to], [5n], ["0x1234"], hash], "0x0"],
     ]);
-    expect(ask(step, { proposal: "13" })).toMatchObject({
+    expect(prepare(step, { proposal: "13" })).toMatchObject({
       status: 409,
       body: { code: "proposal.isCut" },
     });
-    expect(ask(step, { proposal: "14" })).toMatchObject({
+    expect(prepare(step, { proposal: "14" })).toMatchObject({
       status: 404,
       body: { detail: expect.stringMatching(/no proposal 14: GET .* lists them/) },
     });
@@ -122,8 +124,8 @@ test("queue and execute transactions contain the whole proposal", () => {
 
 test("a transaction that can only fail is refused, and one that is merely early is returned", () => {
   const refused = (step: string, proposal: string) => {
-    const its = step === "vote" ? { proposal, side: "for" } : { proposal };
-    const { status, body } = ask(step, its) as { status: number; body: { detail?: string } };
+    const fields = step === "vote" ? { proposal, side: "for" } : { proposal };
+    const { status, body } = prepare(step, fields) as { status: number; body: { detail?: string } };
     return status === 200 ? null : body.detail;
   };
   expect(refused("vote", "14")).toMatch(/no proposal 14: GET .* lists them/);
@@ -138,43 +140,43 @@ test("a transaction that can only fail is refused, and one that is merely early 
 });
 
 test("any proposal id of up to 256 bits can be voted on", () => {
-  expect(signed("vote", { proposal: `${largest}`, side: "against" })).toEqual([
+  expect(decodeTransactions("vote", { proposal: `${largest}`, side: "against" })).toEqual([
     ["governor", "castVoteWithReason", [largest, 0, ""], "0x0"],
   ]);
   const beyond = { proposal: `${largest + 1n}`, side: "against" };
-  expect(ask("vote", beyond)).toMatchObject({ status: 400 });
+  expect(prepare("vote", beyond)).toMatchObject({ status: 400 });
 });
 
 test("a ballot is returned as typed data that anybody can submit to the governor", () => {
   const vote = { proposal: "21", side: "for" };
-  const its = { voter: `0x${"ab".repeat(20)}`, nonce: "3" };
-  expect(ask("vote", { ...vote, ...its }).body).toMatchObject({
+  const fields = { voter: `0x${"ab".repeat(20)}`, nonce: "3" };
+  expect(prepare("vote", { ...vote, ...fields }).body).toMatchObject({
     typedData: {
       domain: { name: "ClusterGovernor", verifyingContract: contracts.governor.at },
-      message: { proposalId: "21", support: 1, ...its },
+      message: { proposalId: "21", support: 1, ...fields },
     },
   });
-  expect(ask("vote", vote).body).not.toHaveProperty("typedData");
-  for (const half of [{ voter: its.voter }, { nonce: "3" }, { ...its, reason: "why not" }]) {
-    expect(ask("vote", { ...vote, ...half })).toMatchObject({ status: 400 });
+  expect(prepare("vote", vote).body).not.toHaveProperty("typedData");
+  for (const half of [{ voter: fields.voter }, { nonce: "3" }, { ...fields, reason: "why not" }]) {
+    expect(prepare("vote", { ...vote, ...half })).toMatchObject({ status: 400 });
   }
 });
 
 test("preparing a transaction writes no log entry", () => {
   const { calls } = governance;
-  const asked = calls.filter(({ route }) => route.startsWith("POST"));
-  expect(asked.map(({ kind }) => kind)).toEqual(Array(8).fill("query"));
+  const requests = calls.filter(({ route }) => route.startsWith("POST"));
+  expect(requests.map(({ kind }) => kind)).toEqual(Array(8).fill("query"));
 });
 
 test("invalid input is refused with 400", () => {
-  expect(ask("stake", { amount: "1.5" })).toMatchObject({ status: 400 });
-  expect(ask("vote", { proposal: "1", side: "maybe" })).toMatchObject({ status: 400 });
-  expect(ask("proposals", { proposer, description: "nothing", calls: [] })).toMatchObject({
+  expect(prepare("stake", { amount: "1.5" })).toMatchObject({ status: 400 });
+  expect(prepare("vote", { proposal: "1", side: "maybe" })).toMatchObject({ status: 400 });
+  expect(prepare("proposals", { proposer, description: "nothing", calls: [] })).toMatchObject({
     status: 400,
   });
   const ungoverned = inMemory([governance]);
-  const asked = { body: { amount: "1" } };
-  expect(ungoverned.call("POST /api/v1/governance/stake", asked)).toMatchObject({
+  const requests = { body: { amount: "1" } };
+  expect(ungoverned.call("POST /api/v1/governance/stake", requests)).toMatchObject({
     status: 409,
     body: {
       code: "governance.none",

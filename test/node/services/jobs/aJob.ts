@@ -1,6 +1,6 @@
 import type { Job } from "../../../../node/src/services/jobs/schema.ts";
 
-export const aJob = (its: Partial<Job>): Job => ({
+export const aJob = (overrides: Partial<Job>): Job => ({
   id: "c1",
   number: 1,
   creator: "0xc",
@@ -40,5 +40,5 @@ export const aJob = (its: Partial<Job>): Job => ({
   startByMs: 0,
   answers: [],
   replication: 1,
-  ...its,
+  ...overrides,
 });

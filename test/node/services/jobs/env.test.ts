@@ -17,39 +17,39 @@ import {
 import { signCall, signerAddress } from "../../../../node/src/services/signed.ts";
 import { ann, bob, createMarket, creator, type Market } from "./market.ts";
 
-type Here = At<typeof jobTables>;
+type MemberContext = At<typeof jobTables>;
 const env = { TOKEN: "hidden", text: "two\nlines" };
 const keys = await generateKeyPair();
 const publicKey = bytesToHex(keys.publicKey);
 
-const member = ({ cluster }: Market): Here =>
+const member = ({ cluster }: Market): MemberContext =>
   cluster.at(jobs, cluster.cluster.members[1] ?? "", () => expect.unreachable("no chain"));
 const ownerIn = ({ cluster: { cluster } }: Market, key: string) => {
   const { chainId, contract } = cluster;
   return { chainId, contract, service: "jobs", owner: signerAddress(key) } as const;
 };
-const keyOf = async (market: Market) =>
+const fetchEnvKey = async (market: Market) =>
   (await (await serveEnvKey(member(market), "jobs")).json()) as {
     publicKey: string;
     signature: string;
   };
 const sealedBy = async (market: Market, key: string) =>
-  sealEnv(env, (await keyOf(market)).publicKey, ownerIn(market, key));
+  sealEnv(env, (await fetchEnvKey(market)).publicKey, ownerIn(market, key));
 
 function claim(market: Market, key: string, id: string): number {
   const { body } = market.say(key, `POST /api/v1/jobs/${id}/claim`);
   return (body as { fence: number }).fence;
 }
 
-/** @returns the member's answer, or the code of its refusal */
-async function ask(market: Market, sent: unknown, { id = "j1", at = member(market) } = {}) {
+/** @returns the member's response, or the code of its refusal */
+async function requestEnv(market: Market, sent: unknown, { id = "j1", at = member(market) } = {}) {
   const read = async () => new TextEncoder().encode(JSON.stringify(sent));
   const request = new Request("http://node/");
   const unavailable = (code: string) => refuse(503, code);
   const served = { params: { id }, caller: null, address: "", request, read, refuse, unavailable };
   try {
-    const answer = await serveJobEnv({ ...served, requirePermission: async () => undefined }, at);
-    return ((await answer.json()) as { env: string }).env;
+    const response = await serveJobEnv({ ...served, requirePermission: async () => undefined }, at);
+    return ((await response.json()) as { env: string }).env;
   } catch (error) {
     if (isRefusal(error)) return error.code;
     throw error;
@@ -68,16 +68,16 @@ test("only the worker that currently has a job can read its variables", async ()
   const id = market.create({ env: sealed });
   const fence = claim(market, ann, id);
   const call = signed(market, ann, { fence, publicKey });
-  const answer = await ask(market, call);
+  const response = await requestEnv(market, call);
   const owner = ownerIn(market, creator);
-  expect(await openEnv(answer, bytesToHex(keys.privateKey), owner)).toEqual(env);
+  expect(await openEnv(response, bytesToHex(keys.privateKey), owner)).toEqual(env);
 
-  expect(await ask(market, signed(market, bob, { fence, publicKey }))).toBe("fence.old");
-  expect(await ask(market, signed(market, ann, { fence: 0, publicKey }))).toBe("fence.old");
-  expect(await ask(market, { ...call, by: signerAddress(bob) })).toBe("signature.wrong");
-  expect(await ask(market, { ...call, publicKey: "ab".repeat(32) })).toBe("signature.wrong");
+  expect(await requestEnv(market, signed(market, bob, { fence, publicKey }))).toBe("fence.old");
+  expect(await requestEnv(market, signed(market, ann, { fence: 0, publicKey }))).toBe("fence.old");
+  expect(await requestEnv(market, { ...call, by: signerAddress(bob) })).toBe("signature.wrong");
+  expect(await requestEnv(market, { ...call, publicKey: "ab".repeat(32) })).toBe("signature.wrong");
   market.say(ann, `POST /api/v1/jobs/${id}/release`, { fence });
-  expect(await ask(market, call)).toBe("fence.old");
+  expect(await requestEnv(market, call)).toBe("fence.old");
 });
 
 test("sealed variables copied into another creator's job cannot be opened", async () => {
@@ -88,7 +88,7 @@ test("sealed variables copied into another creator's job cannot be opened", asyn
   const requirements = { cpu: 1, memoryMb: 1 };
   market.say(ann, "POST /api/v1/jobs", { ...copied, requirements });
   const fence = claim(market, ann, "j1");
-  expect(await ask(market, signed(market, ann, { fence, publicKey }))).toBe("env.foreign");
+  expect(await requestEnv(market, signed(market, ann, { fence, publicKey }))).toBe("env.foreign");
 });
 
 test("a member that has not yet applied the claim waits for it", async () => {
@@ -98,22 +98,22 @@ test("a member that has not yet applied the claim waits for it", async () => {
   const fence = claim(market, ann, "j1");
   const at = member(market);
   let behind = 2;
-  const read = ((look) => {
+  const read = ((reader) => {
     behind -= 1;
-    return behind < 0 ? at.read(look) : undefined;
-  }) as Here["read"];
+    return behind < 0 ? at.read(reader) : undefined;
+  }) as MemberContext["read"];
   const call = signed(market, ann, { fence, publicKey });
-  expect(await ask(market, call, { at: { ...at, read } })).toMatch(/^[0-9a-f]+$/);
+  expect(await requestEnv(market, call, { at: { ...at, read } })).toMatch(/^[0-9a-f]+$/);
 });
 
 test("the sealing key is the same at all members, and signed by the one that returns it", async () => {
   const market = createMarket();
-  const { publicKey: known, signature } = await keyOf(market);
-  const word = memberWord(
+  const { publicKey: known, signature } = await fetchEnvKey(market);
+  const statement = memberWord(
     "jobs",
     envKeyStatementText({ ...market.cluster.cluster, service: "jobs" }, known),
   );
-  expect(recoverTextSigner(word, signature)).toBe(member(market).member);
+  expect(recoverTextSigner(statement, signature)).toBe(member(market).member);
   const other = market.cluster.at(jobs, market.cluster.cluster.members[2] ?? "", async () => null);
   expect(await (await serveEnvKey(other, "jobs")).json()).toMatchObject({ publicKey: known });
 });
@@ -122,8 +122,12 @@ test("unsealed variables are refused with what was expected", () => {
   const market = createMarket();
   const body = { kind: "wasm", module: `bafkrei${"a".repeat(52)}`, deadline: 2_000 };
   const requirements = { cpu: 1, memoryMb: 1 };
-  for (const its of [env, "TOKEN=hidden"]) {
-    const refused = market.say(creator, "POST /api/v1/jobs", { ...body, requirements, env: its });
+  for (const fields of [env, "TOKEN=hidden"]) {
+    const refused = market.say(creator, "POST /api/v1/jobs", {
+      ...body,
+      requirements,
+      env: fields,
+    });
     expect(refused).toMatchObject({ status: 400, body: { code: "request.invalid" } });
     expect(refused.body.detail).toMatch(/^body.env: expected variables as `job post --env` seals/);
   }
@@ -134,17 +138,17 @@ test.each([
   [{}, "request.invalid"],
   // With this key, everybody knows the shared secret.
   [{ publicKey: "00".repeat(32) }, "request.invalid"],
-])("an invalid worker key is refused: %j", async (its, code) => {
+])("an invalid worker key is refused: %j", async (fields, code) => {
   const market = createMarket();
   market.register(ann);
   market.create({ env: await sealedBy(market, creator) });
   const fence = claim(market, ann, "j1");
-  expect(await ask(market, signed(market, ann, { fence, ...its }))).toBe(code);
+  expect(await requestEnv(market, signed(market, ann, { fence, ...fields }))).toBe(code);
 });
 
 test("a job without variables returns env.none", async () => {
   const market = createMarket();
   market.register(ann);
   const fence = claim(market, ann, market.create());
-  expect(await ask(market, signed(market, ann, { fence, publicKey }))).toBe("env.none");
+  expect(await requestEnv(market, signed(market, ann, { fence, publicKey }))).toBe("env.none");
 });

@@ -6,18 +6,18 @@ import {
   annsAddress,
   bob,
   bobsAddress,
-  cidOf,
+  createCid,
+  createKey,
   createMarket,
   creator,
-  keyOf,
   type Market,
 } from "./market.ts";
 
 type Claimed = { readonly fence: number };
 const claim = (market: Market, key: string, id: string) =>
   (market.say(key, `POST /api/v1/jobs/${id}/claim`).body as Claimed).fence;
-const done = { result: [cidOf("r")], exitCode: 0, output: "42" };
-const scoreOf = ({ get }: Market, worker: string) =>
+const done = { result: [createCid("r")], exitCode: 0, output: "42" };
+const getReputation = ({ get }: Market, worker: string) =>
   (get(`/api/v1/workers/${worker}`) as { reputation: number }).reputation;
 
 test("a job is offered to a worker automatically, and is confirmed and counted once", async () => {
@@ -87,7 +87,7 @@ test("jobs that no worker can take do not block others", async () => {
   const verifiedOnly = { cpu: 1, memoryMb: 512, verifiedOnly: true };
   for (let at = 0; at < 150; at += 1) market.create({ requirements: verifiedOnly });
   const id = market.create();
-  for (let looks = 0; looks < 100; looks += 1) {
+  for (let polls = 0; polls < 100; polls += 1) {
     if ((market.get(`/api/v1/jobs/${id}`) as Job).status === "assigned") return;
     await market.cluster.advance(2_000);
     market.say(ann, "POST /api/v1/workers/heartbeat");
@@ -142,7 +142,7 @@ test("a worker that vanishes loses the job to another, and its old fence is refu
   expect(get(`/api/v1/jobs/${id}`)).toMatchObject({ status: "open", attempt: 1, worker: null });
   const late = say(ann, `POST /api/v1/jobs/${id}/complete`, { fence, ...done });
   expect(late).toMatchObject({ status: 409, body: { code: "fence.old" } });
-  expect(scoreOf(market, annsAddress)).toBe(475);
+  expect(getReputation(market, annsAddress)).toBe(475);
 
   market.register(bob);
   await cluster.advance(1_000);
@@ -184,13 +184,13 @@ test("a worker is not blamed for time without a leader", async () => {
   await market.cluster.advance(31_000);
   const beat = { fence, state: "running" };
   expect(market.say(ann, `POST /api/v1/jobs/${id}/heartbeat`, beat).status).toBe(200);
-  expect(scoreOf(market, annsAddress)).toBe(500);
+  expect(getReputation(market, annsAddress)).toBe(500);
 
   // A worker that does not contact the next leader either is gone.
   market.cluster.killLeader();
   await market.cluster.advance(61_000);
   expect(market.get(`/api/v1/jobs/${id}`)).toMatchObject({ status: "open" });
-  expect(scoreOf(market, annsAddress)).toBe(475);
+  expect(getReputation(market, annsAddress)).toBe(475);
 });
 
 test("a job fails after three failed attempts, and reports the last error", () => {
@@ -226,7 +226,7 @@ test.each([
   market.tellTime(1_000 + 60 + calls.length * 43_200);
   await market.cluster.advance(60_000);
   expect(market.get(`/api/v1/jobs/${id}`)).toMatchObject({ status });
-  expect(scoreOf(market, annsAddress)).toBe(score);
+  expect(getReputation(market, annsAddress)).toBe(score);
 });
 
 test("an arbiter decides a dispute either way", () => {
@@ -247,7 +247,7 @@ test("an arbiter decides a dispute either way", () => {
     });
     expect(market.call(`POST /api/v1/jobs/${id}/arbitrate`, ruling).status).toBe(200);
     expect(market.get(`/api/v1/jobs/${id}`)).toMatchObject({ status });
-    expect(scoreOf(market, annsAddress)).toBe(score);
+    expect(getReputation(market, annsAddress)).toBe(score);
   }
 });
 
@@ -260,7 +260,7 @@ test("a job expires at its deadline, and anyone can trigger that", () => {
   expect(market.call(`POST /api/v1/jobs/${id}/expire`).body).toMatchObject({ status: "expired" });
   const beat = market.say(ann, `POST /api/v1/jobs/${id}/heartbeat`, { fence });
   expect(beat.body).toEqual({ leaseMs: 0, wanted: "stop" });
-  expect(scoreOf(market, annsAddress)).toBe(475);
+  expect(getReputation(market, annsAddress)).toBe(475);
 });
 
 test("a paused job is not offered, and its worker is told to pause", async () => {
@@ -312,13 +312,13 @@ test("a creator cannot lower a worker's reputation by pausing a job or rating it
   expect(market.call(`POST /api/v1/jobs/${waits}/expire`).body).toMatchObject({
     status: "expired",
   });
-  expect(scoreOf(market, annsAddress)).toBe(500);
+  expect(getReputation(market, annsAddress)).toBe(500);
 });
 
 test("unproven workers cannot make a job fail for good, and get one job at a time", async () => {
   const market = createMarket();
   const [id, other] = [market.create(), market.create()];
-  for (const key of ["d1", "d2", "d3", "d4"].map(keyOf)) {
+  for (const key of ["d1", "d2", "d3", "d4"].map(createKey)) {
     market.register(key);
     const fence = claim(market, key, id);
     expect(market.say(key, `POST /api/v1/jobs/${other}/claim`).status).toBe(409);

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { ann, bob, createMarket } from "./market.ts";
 
-function running(its: object = {}) {
+function startJob(overrides: object = {}) {
   const market = createMarket();
   for (const key of [ann, bob]) market.register(key);
-  const path = `/api/v1/jobs/${market.create(its)}`;
+  const path = `/api/v1/jobs/${market.create(overrides)}`;
   const claim = (key: string) => {
     const { fence } = market.say(key, `POST ${path}/claim`).body as { fence: number };
     return (act: string, body: object = {}, by = key) =>
@@ -15,7 +15,7 @@ function running(its: object = {}) {
 }
 
 test("output is read from any position, and a piece that is sent twice counts once", () => {
-  const { market, tell, read } = running();
+  const { market, tell, read } = startJob();
   // The pair of surrogates lies on two pages.
   const text = `${"a".repeat(4_095)}😀\n`;
   tell("log", { offset: 0, text });
@@ -34,7 +34,7 @@ test("output is read from any position, and a piece that is sent twice counts on
 });
 
 test("only the end of a log is kept, and a worker's writes are rate-limited", async () => {
-  const { market, tell, read } = running();
+  const { market, tell, read } = startJob();
   const send = (nth: number) =>
     tell("log", { offset: nth * 16_384, text: String(nth).repeat(16_384) }).status;
   expect([0, 1, 2, 3, 4].map(send)).toEqual([200, 200, 200, 200, 429]);
@@ -45,7 +45,7 @@ test("only the end of a log is kept, and a worker's writes are rate-limited", as
 });
 
 test("a new attempt begins a new log, which only its worker writes", () => {
-  const { claim, tell, read } = running();
+  const { claim, tell, read } = startJob();
   tell("log", { offset: 0, text: "first try" });
   expect(tell("log", { offset: 9, text: "!" }, bob).body.code).toBe("fence.old");
   tell("fail", { error: "broken" });
@@ -55,7 +55,7 @@ test("a new attempt begins a new log, which only its worker writes", () => {
 });
 
 test("a log is deleted ten minutes after the attempt", async () => {
-  const { market, tell, read } = running();
+  const { market, tell, read } = startJob();
   tell("log", { offset: 0, text: "done" });
   tell("complete", { result: [], exitCode: 0 });
   await market.cluster.advance(590_000);
@@ -65,6 +65,6 @@ test("a log is deleted ten minutes after the attempt", async () => {
 });
 
 test("jobs with replication have no log, so workers cannot copy each other's output", () => {
-  const { tell } = running({ replication: 2 });
+  const { tell } = startJob({ replication: 2 });
   expect(tell("log", { offset: 0, text: "42" }).body.code).toBe("log.secret");
 });

@@ -4,9 +4,9 @@ import type { HistoryEntry, Job } from "../../../../node/src/services/jobs/schem
 import { addToTotals, noTotals, toOverview } from "../../../../node/src/services/jobs/totals.ts";
 import type { Change, Worker } from "../../../../node/src/services/market/workers.ts";
 import { signerAddress } from "../../../../node/src/services/signed.ts";
-import { createMarket, creator, keyOf, type Market } from "./market.ts";
+import { createKey, createMarket, creator, type Market } from "./market.ts";
 
-const keys = ["a1", "b0", "d4"].map(keyOf);
+const keys = ["a1", "b0", "d4"].map(createKey);
 const final = ["confirmed", "cancelled", "failed", "expired"];
 
 /** What anybody may do at any time, sensible or not. `worker` and `job` are positions. */
@@ -63,23 +63,24 @@ function createWorld() {
 
   return {
     market,
-    async take(its: Step) {
-      if (its.kind === "create") {
-        const { replication } = its;
+    async take(action: Step) {
+      if (action.kind === "create") {
+        const { replication } = action;
         ids.push(market.create({ deadline: chainNow + 500, replication }));
-      } else if (its.kind === "hostTime") await market.cluster.advance(its.ms);
-      else if (its.kind === "killLeader") market.cluster.killLeader();
-      else if (its.kind === "chainTime") {
-        chainNow += its.s;
+      } else if (action.kind === "hostTime") await market.cluster.advance(action.ms);
+      else if (action.kind === "killLeader") market.cluster.killLeader();
+      else if (action.kind === "chainTime") {
+        chainNow += action.s;
         market.tellTime(chainNow);
       } else {
-        const id = ids[its.job % Math.max(1, ids.length)] ?? "";
-        if ("worker" in its) work(its, its.kind === "claim" ? id : (held.get(its.worker) ?? id));
+        const id = ids[action.job % Math.max(1, ids.length)] ?? "";
+        if ("worker" in action)
+          work(action, action.kind === "claim" ? id : (held.get(action.worker) ?? id));
         else {
-          const isCancelled = its.kind === "cancel";
+          const isCancelled = action.kind === "cancel";
           const about = isCancelled ? id : (submitted.at(-1) ?? id);
-          const body = isCancelled ? {} : { quality: its.quality };
-          market.say(creator, `POST /api/v1/jobs/${about}/${its.kind}`, body);
+          const body = isCancelled ? {} : { quality: action.quality };
+          market.say(creator, `POST /api/v1/jobs/${about}/${action.kind}`, body);
         }
       }
     },

@@ -8,7 +8,7 @@ type Overview = {
   readonly capacity: { readonly usedShare: number | null; readonly byDay: object };
 };
 
-function open() {
+function setUp() {
   const market = createMarket();
   const overview = (): Overview => market.get("/api/v1/jobs/stats/overview");
   const claim = (id: string) => {
@@ -19,10 +19,10 @@ function open() {
 }
 
 test("a tier's promise counts as kept if a worker starts in time, and as broken otherwise", async () => {
-  const { cluster, create, register, say, overview, claim } = open();
-  const [fast, calledOff, batch] = [create({ tier: "fast" }), create(), create({ tier: "batch" })];
+  const { cluster, create, register, say, overview, claim } = setUp();
+  const [fast, cancelled, batch] = [create({ tier: "fast" }), create(), create({ tier: "batch" })];
   await cluster.advance(50_000);
-  say(creator, `POST /api/v1/jobs/${calledOff}/cancel`);
+  say(creator, `POST /api/v1/jobs/${cancelled}/cancel`);
   await cluster.advance(20_000);
   register(ann);
   for (const id of [fast, batch]) {
@@ -38,7 +38,7 @@ test("a tier's promise counts as kept if a worker starts in time, and as broken 
 });
 
 test("time during which a job is paused breaks no promise", async () => {
-  const { cluster, create, register, say, overview, claim } = open();
+  const { cluster, create, register, say, overview, claim } = setUp();
   const id = create({ tier: "fast" });
   say(creator, `PATCH /api/v1/jobs/${id}`, { paused: true });
   await cluster.advance(70_000);
@@ -49,7 +49,7 @@ test("time during which a job is paused breaks no promise", async () => {
 });
 
 test("the queue has a length and an age", async () => {
-  const { cluster, create, overview } = open();
+  const { cluster, create, overview } = setUp();
   expect(overview().queue).toEqual({ length: 0, postponed: 0, oldestMs: null });
   create();
   await cluster.advance(7_000);
@@ -58,15 +58,15 @@ test("the queue has a length and an age", async () => {
 });
 
 test("a postponed job joins the queue when its turn comes", async () => {
-  const { cluster, create, get, register, say, overview, claim } = open();
+  const { cluster, create, get, register, say, overview, claim } = setUp();
   register(ann);
   const first = create();
   const fence = claim(first);
-  const [, calledOff] = [
+  const [, cancelled] = [
     create({ after: [first], minReputation: 1_000 }),
     create({ after: [first] }),
   ];
-  say(creator, `POST /api/v1/jobs/${calledOff}/cancel`);
+  say(creator, `POST /api/v1/jobs/${cancelled}/cancel`);
   expect(overview().queue).toEqual({ length: 0, postponed: 1, oldestMs: null });
   expect(get("/api/v1/jobs/available")).toEqual([]);
   await cluster.advance(20_000);
@@ -77,7 +77,7 @@ test("a postponed job joins the queue when its turn comes", async () => {
 });
 
 test("the overview counts the used share of the workers' capacity over time", async () => {
-  const { cluster, create, register, say, overview, claim } = open();
+  const { cluster, create, register, say, overview, claim } = setUp();
   expect(overview().capacity).toEqual({ usedShare: null, byDay: {} });
   register(ann, { cpu: 4 });
   const beat = async () => {

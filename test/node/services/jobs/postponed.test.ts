@@ -5,10 +5,18 @@ import { service, z } from "../../../../node/src/framework/service.ts";
 import { jobTables } from "../../../../node/src/services/jobs/tables.ts";
 import { signerAddress } from "../../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../../node/src/services/typedCall.ts";
-import { ann, bob, cidOf, createMarket, creator, described, type Market } from "./market.ts";
+import {
+  ann,
+  bob,
+  createCid,
+  createMarket,
+  creator,
+  jobDescription,
+  type Market,
+} from "./market.ts";
 
-const [first, second] = [cidOf("x"), cidOf("y")];
-const jobIn = ({ get }: Market, id: string) => get(`/api/v1/jobs/${id}`) as object;
+const [first, second] = [createCid("x"), createCid("y")];
+const getJob = ({ get }: Market, id: string) => get(`/api/v1/jobs/${id}`) as object;
 
 function submit({ say }: Market, id: string, result: object, key = ann) {
   const { fence } = say(key, `POST /api/v1/jobs/${id}/claim`).body as { fence: number };
@@ -38,13 +46,13 @@ test("a job starts once all its predecessors are confirmed, and gets their files
   confirm(market, a);
   market.say(creator, `PATCH /api/v1/jobs/${id}`, { priority: 7 });
   await market.cluster.advance(2_000);
-  expect(jobIn(market, id)).toMatchObject({ status: "open", isPostponed: true, after: [a, b] });
+  expect(getJob(market, id)).toMatchObject({ status: "open", isPostponed: true, after: [a, b] });
   expect(market.say(ann, `POST /api/v1/jobs/${id}/claim`).body.code).toBe("job.unfit");
 
   confirm(market, b);
   market.cluster.killLeader();
   await market.cluster.advance(2_000);
-  expect(jobIn(market, id)).toMatchObject({
+  expect(getJob(market, id)).toMatchObject({
     status: "assigned",
     isPostponed: false,
     priority: 7,
@@ -63,7 +71,7 @@ test("a job with afterState submitted does not wait for the review", async () =>
   const id = market.create({ after: [market.create()], afterState: "submitted" });
   submit(market, "j1", { result: [first] });
   await market.cluster.advance(2_000);
-  expect(jobIn(market, id)).toMatchObject({ status: "assigned", inputs: [first] });
+  expect(getJob(market, id)).toMatchObject({ status: "assigned", inputs: [first] });
 });
 
 test("all jobs after one that ends without a result are cancelled, with the reason", async () => {
@@ -72,7 +80,7 @@ test("all jobs after one that ends without a result are cancelled, with the reas
   market.say(creator, "POST /api/v1/jobs/j1/cancel");
   await market.cluster.advance(3_000);
   const lastError = "it waited for j2, which ended as cancelled";
-  expect(jobIn(market, id)).toMatchObject({ status: "cancelled", lastError, isPostponed: false });
+  expect(getJob(market, id)).toMatchObject({ status: "cancelled", lastError, isPostponed: false });
 });
 
 test("a job that would get too many input files is cancelled", async () => {
@@ -80,17 +88,17 @@ test("a job that would get too many input files is cancelled", async () => {
   const id = market.create({ after: [market.create()], inputs: [second] });
   submit(market, "j1", { result: Array(256).fill(first) });
   await market.cluster.advance(2_000);
-  expect(jobIn(market, id)).toMatchObject({ lastError: expect.stringContaining("257 inputs") });
+  expect(getJob(market, id)).toMatchObject({ lastError: expect.stringContaining("257 inputs") });
 });
 
 test("only earlier jobs of the same creator can be waited for", () => {
   const market = marketWithAnn();
-  const post = (key: string, its: object) =>
-    market.say(key, "POST /api/v1/jobs", { ...described, ...its }).body.code;
+  const post = (key: string, overrides: object) =>
+    market.say(key, "POST /api/v1/jobs", { ...jobDescription, ...overrides }).body.code;
   market.create();
   expect(post(bob, { after: ["j1"] })).toBe("after.unknown");
   expect(post(creator, { after: ["j2"] })).toBe("after.unknown");
-  expect(post(creator, { notBefore: described.deadline })).toBe("job.tooLate");
+  expect(post(creator, { notBefore: jobDescription.deadline })).toBe("job.tooLate");
 });
 
 test("a job starts at notBefore, and no earlier", async () => {
@@ -98,9 +106,9 @@ test("a job starts at notBefore, and no earlier", async () => {
   const notBefore = Math.ceil(market.cluster.now() / 1_000) + 20;
   const id = market.create({ notBefore, deadline: notBefore + 100 });
   await market.cluster.advance(19_000);
-  expect(jobIn(market, id)).toMatchObject({ status: "open", isPostponed: true });
+  expect(getJob(market, id)).toMatchObject({ status: "open", isPostponed: true });
   await market.cluster.advance(3_000);
-  expect(jobIn(market, id)).toMatchObject({ status: "assigned" });
+  expect(getJob(market, id)).toMatchObject({ status: "assigned" });
 });
 
 test("members of earlier releases see no description too soon, and none with a new field", async () => {
@@ -120,9 +128,9 @@ test("members of earlier releases see no description too soon, and none with a n
 });
 
 async function fund(market: Market, id: string, description: object, funding = id) {
-  const nobody = `0x${"0".repeat(40)}`;
+  const zeroAddress = `0x${"0".repeat(40)}`;
   const descriptionHash = Hash.keccak256(Hex.fromString(sortedJson(description)));
-  const terms = { token: nobody, provider: nobody, reward: "7", deadline: "2000" };
+  const terms = { token: zeroAddress, provider: zeroAddress, reward: "7", deadline: "2000" };
   const spec = { ...terms, reviewSeconds: 60, minReputation: 0, inputCid: "", descriptionHash };
   const by = signerAddress(creator);
   await market.tell("JobCreated", { id, creator: by, funding: `0x${funding.repeat(64)}`, spec });
@@ -131,12 +139,12 @@ async function fund(market: Market, id: string, description: object, funding = i
 
 test("a funded job is refunded if the chain replaces the job that it waits for", async () => {
   const market = marketWithAnn();
-  await fund(market, "1", described);
-  expect((await fund(market, "2", { ...described, after: ["c1"] })).status).toBe(200);
-  await fund(market, "1", described, "f");
+  await fund(market, "1", jobDescription);
+  expect((await fund(market, "2", { ...jobDescription, after: ["c1"] })).status).toBe(200);
+  await fund(market, "1", jobDescription, "f");
   await market.cluster.advance(2_000);
   const lastError = "it waited for c1, whose funding the chain took back";
-  expect(jobIn(market, "c2")).toMatchObject({ status: "cancelled", lastError });
+  expect(getJob(market, "c2")).toMatchObject({ status: "cancelled", lastError });
   expect(Object.values(market.settled())).toEqual(['{"outcome":"refunded"}']);
 });
 

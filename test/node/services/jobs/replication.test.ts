@@ -13,24 +13,24 @@ import {
   ann,
   annsAddress,
   bob,
-  cidOf,
+  createCid,
+  createKey,
   createMarket,
   creator,
-  described,
-  keyOf,
+  jobDescription,
   type Market,
 } from "./market.ts";
 
-const right = { result: [cidOf("r")], exitCode: 0 };
+const right = { result: [createCid("r")], exitCode: 0 };
 
 /** One worker after another gets the job and reports its result, until the job ends or is submitted. */
-function carriedOut(
+function runJob(
   replication: number,
-  says: readonly (readonly [string, Partial<Event>])[],
+  submissions: readonly (readonly [string, Partial<Event>])[],
   nowMs = 0,
 ): Job {
   let job = aJob({ worker: null, fence: null, replication });
-  for (const [worker, submission] of says) {
+  for (const [worker, submission] of submissions) {
     if (job.status !== "open") break;
     expect(listPastWorkers(job)).not.toContain(worker);
     const completed = { kind: "completed", ...right, isVerified: false, ...submission } as Event;
@@ -45,21 +45,21 @@ function carriedOut(
 }
 
 const wrong = fc.oneof(
-  fc.record({ result: fc.constant([cidOf("w")]) }),
+  fc.record({ result: fc.constant([createCid("w")]) }),
   fc.record({ result: fc.constant([]), output: fc.string() }),
   fc.record({ exitCode: fc.integer({ min: 1 }) }),
 );
 
 test("a single worker with a wrong result is never paid, in any order of results", () => {
-  const place = fc.nat(3);
+  const position = fc.nat(3);
   fc.assert(
-    fc.property(fc.integer({ min: 2, max: 3 }), place, wrong, (replication, liar, lie) => {
-      const says = ["0xa", "0xb", "0xc", "0xd"].map(
+    fc.property(fc.integer({ min: 2, max: 3 }), position, wrong, (replication, liar, lie) => {
+      const submissions = ["0xa", "0xb", "0xc", "0xd"].map(
         (worker, nth) => [worker, nth === liar ? lie : {}] as const,
       );
-      const job = carriedOut(replication, says);
+      const job = runJob(replication, submissions);
       expect(job).toMatchObject({ status: "submitted", ...right });
-      expect(job.worker).not.toBe(says[liar]?.[0]);
+      expect(job.worker).not.toBe(submissions[liar]?.[0]);
     }),
   );
 });
@@ -69,14 +69,14 @@ test("the first and second agreeing workers are equally likely to be paid", () =
     ["0xa", {}],
     ["0xb", {}],
   ] as const;
-  const paid = Array.from({ length: 1_000 }, (_, nowMs) => carriedOut(2, both, nowMs).worker);
+  const paid = Array.from({ length: 1_000 }, (_, nowMs) => runJob(2, both, nowMs).worker);
   const share = paid.filter((worker) => worker === "0xa").length / paid.length;
   expect(share).toBeCloseTo(0.5, 1);
 });
 
 test("printed output is compared only if there are no result files", () => {
   const both = (one: object, other: object) =>
-    carriedOut(2, [
+    runJob(2, [
       ["0xa", one],
       ["0xb", other],
     ]).status;
@@ -85,14 +85,14 @@ test("printed output is compared only if there are no result files", () => {
 });
 
 test("a verified worker's result needs no confirmation", () => {
-  expect(carriedOut(3, [["0xa", { isVerified: true }]])).toMatchObject({ status: "submitted" });
+  expect(runJob(3, [["0xa", { isVerified: true }]])).toMatchObject({ status: "submitted" });
 });
 
 test("a job whose results never agree fails with the reason", () => {
-  const says = ["0xa", "0xb", "0xc", "0xd"].map(
+  const submissions = ["0xa", "0xb", "0xc", "0xd"].map(
     (worker) => [worker, { result: [], output: worker }] as const,
   );
-  const job = carriedOut(2, says);
+  const job = runJob(2, submissions);
   expect(isFinal(job)).toBe(true);
   expect(job).toMatchObject({
     status: "failed",
@@ -101,12 +101,12 @@ test("a job whose results never agree fails with the reason", () => {
   });
 });
 
-const carl = keyOf("ca");
-const [bobs, carls] = [signerAddress(bob), signerAddress(carl)];
+const carl = createKey("ca");
+const [bobAddress, carlAddress] = [signerAddress(bob), signerAddress(carl)];
 
 function submit({ say }: Market, key: string, id: string, letter: string) {
   const { fence } = say(key, `POST /api/v1/jobs/${id}/claim`).body as { fence: number };
-  const submission = { fence, result: [cidOf(letter)], exitCode: 0, output: letter };
+  const submission = { fence, result: [createCid(letter)], exitCode: 0, output: letter };
   return say(key, `POST /api/v1/jobs/${id}/complete`, submission).body;
 }
 
@@ -118,7 +118,7 @@ test("one agreeing worker is paid, all of them gain reputation, and dissenters l
     status: "open",
     submittedBy: [annsAddress],
   });
-  expect(JSON.stringify(market.get(`/api/v1/jobs/${id}`))).not.toContain(cidOf("w"));
+  expect(JSON.stringify(market.get(`/api/v1/jobs/${id}`))).not.toContain(createCid("w"));
   expect(market.call(`GET /api/v1/jobs/${id}/output`).status).toBe(404);
   expect(market.say(ann, `POST /api/v1/jobs/${id}/claim`).body).toMatchObject({
     code: "job.unfit",
@@ -126,12 +126,15 @@ test("one agreeing worker is paid, all of them gain reputation, and dissenters l
   submit(market, bob, id, "r");
   // Time passes, and the plan still has a worker to offer the job to.
   await market.cluster.advance(1_000);
-  expect(market.get(`/api/v1/jobs/${id}`)).toMatchObject({ status: "assigned", worker: carls });
+  expect(market.get(`/api/v1/jobs/${id}`)).toMatchObject({
+    status: "assigned",
+    worker: carlAddress,
+  });
   const submitted = submit(market, carl, id, "r") as Job;
-  expect(submitted).toMatchObject({ status: "submitted", result: [cidOf("r")] });
-  expect([bobs, carls]).toContain(submitted.worker);
+  expect(submitted).toMatchObject({ status: "submitted", result: [createCid("r")] });
+  expect([bobAddress, carlAddress]).toContain(submitted.worker);
   market.say(creator, `POST /api/v1/jobs/${id}/confirm`, { quality: 95 });
-  const scores = [annsAddress, bobs, carls].map(
+  const scores = [annsAddress, bobAddress, carlAddress].map(
     (worker) => (market.get(`/api/v1/workers/${worker}`) as { reputation: number }).reputation,
   );
   expect(scores).toEqual([485, 520, 520]);
@@ -139,8 +142,8 @@ test("one agreeing worker is paid, all of them gain reputation, and dissenters l
 
 test("a job with a provider cannot have replication", () => {
   const market = createMarket();
-  const asked = { ...described, replication: 2, provider: annsAddress };
-  const { status, body } = market.say(creator, "POST /api/v1/jobs", asked);
+  const request = { ...jobDescription, replication: 2, provider: annsAddress };
+  const { status, body } = market.say(creator, "POST /api/v1/jobs", request);
   expect(status).toBe(400);
   expect(JSON.stringify(body)).toContain("one worker can't agree with itself");
 });

@@ -1,22 +1,22 @@
 import { expect, test } from "vitest";
 import { signerAddress } from "../../../../node/src/services/signed.ts";
-import { ann, createMarket, creator, described } from "./market.ts";
+import { ann, createMarket, creator, jobDescription } from "./market.ts";
 
-const { deadline: _deadline, ...job } = described;
+const { deadline: _deadline, ...job } = jobDescription;
 const path = "/api/v1/schedules/report";
 const hourMs = 3_600_000;
 
-function scheduled() {
+function setUp() {
   const market = createMarket();
-  const put = (its: object = {}, at = path) =>
-    market.say(creator, `PUT ${at}`, { when: "every hour", job, ...its });
+  const put = (overrides: object = {}, at = path) =>
+    market.say(creator, `PUT ${at}`, { when: "every hour", job, ...overrides });
   const untilNext = () =>
     market.cluster.advance((market.get(path) as { nextMs: number }).nextMs - market.cluster.now());
   return { ...market, put, untilNext };
 }
 
 test("a schedule posts its job once per due time, across leader changes, until it is deleted", async () => {
-  const { put, get, say, call, cluster, register, untilNext } = scheduled();
+  const { put, get, say, call, cluster, register, untilNext } = setUp();
   put();
   // Its first timer must not go off as well.
   const { nextMs } = put({ withinSeconds: 600 }).body;
@@ -39,7 +39,7 @@ test("a schedule posts its job once per due time, across leader changes, until i
 });
 
 test("a run is skipped while the previous one has no result", async () => {
-  const { put, get, untilNext } = scheduled();
+  const { put, get, untilNext } = setUp();
   put({ when: "every minute" });
   await untilNext();
   await untilNext();
@@ -47,7 +47,7 @@ test("a run is skipped while the previous one has no result", async () => {
 });
 
 test("a schedule that could never run is refused with the reason", () => {
-  const { put, get } = scheduled();
+  const { put, get } = setUp();
   expect(put({ when: "often" }).body.detail).toContain('such as "every night"');
   expect(put({ when: "0 0 30 2 *" }).body.detail).toContain("a day that exists");
   expect(put({ timeZone: "Mars/Olympus" }).body.detail).toContain("expected a time zone");

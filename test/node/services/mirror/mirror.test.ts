@@ -33,11 +33,11 @@ afterEach(async () => {
   for (const client of clients ?? []) await client.end();
 });
 
-type Here = Pick<At<typeof fields>, "read" | "changes">;
-const here = (): Here =>
+type MirrorContext = Pick<At<typeof fields>, "read" | "changes">;
+const createContext = (): MirrorContext =>
   market.cluster.at(mirrorIn(server.url), "0x", () => Promise.reject(new Error("no chain")));
 
-async function copyAll(client = clients[0], at = here()): Promise<void> {
+async function copyAll(client = clients[0], at = createContext()): Promise<void> {
   if (client !== undefined) while (await copyNextBatch(client, at));
 }
 
@@ -54,8 +54,8 @@ test("the mirror matches the cluster's jobs, job history, workers and reputation
     { id, status: "cancelled", deadline: new Date(1_700_000_000_000) },
   ]);
   const history = market.get(`/api/v1/jobs/${id}/events`) as { event: string }[];
-  const told = await select("event FROM dstack_cluster.job_events ORDER BY job, nth");
-  expect(told).toEqual(history.map(({ event }) => ({ event })));
+  const mirrored = await select("event FROM dstack_cluster.job_events ORDER BY job, nth");
+  expect(mirrored).toEqual(history.map(({ event }) => ({ event })));
   const scores = "w.id, sum(r.delta)::int AS sum, w.reputation::int AS score";
   const joined =
     "FROM dstack_cluster.workers w JOIN dstack_cluster.reputation r ON r.worker = w.id";
@@ -94,16 +94,19 @@ test("texts and times that PostgreSQL cannot represent do not block the mirror",
 
 test("two members that write concurrently, one of them behind, neither duplicate nor lose rows", async () => {
   market.register(ann);
-  const { changes, read } = here();
+  const { changes, read } = createContext();
   const early = changes(null);
-  const isBehind: Here = {
+  const laggingContext: MirrorContext = {
     read,
     changes: (since) => (since === null ? early : { changes: [], reached: since, isNewest: true }),
   };
   for (let round = 0; round < 10; round += 1) {
     market.create();
     if (round === 5) market.register(bob);
-    await Promise.all([copyAll(clients[0]), copyAll(clients[1], round % 2 ? here() : isBehind)]);
+    await Promise.all([
+      copyAll(clients[0]),
+      copyAll(clients[1], round % 2 ? createContext() : laggingContext),
+    ]);
   }
   await copyAll();
   expect(
@@ -125,7 +128,7 @@ test("the mirror is rebuilt if the changes since its position are compacted", as
   await copyAll();
   await server.query("INSERT INTO dstack_cluster.jobs (id) VALUES ('j0')");
   market.create();
-  const { read, changes } = here();
+  const { read, changes } = createContext();
   let isForgotten = true;
   await copyAll(clients[0], {
     read,

@@ -45,9 +45,9 @@ test("a streamed request decodes the same, with a chunked body and trailers", ()
   const pieces = Uint8Array.of(2, 65, 66, 1, 67, 0, 1, 120, 0, 0);
   const { body, fields } = readRequest(Uint8Array.of(...streamed.subarray(0, end), ...pieces));
   expect([String(Buffer.from(body)), fields.length]).toEqual(["ABC", 3]);
-  const crumbs = new Uint8Array(end + 20_002).fill(1);
-  crumbs.set(streamed.subarray(0, end));
-  expect(() => readRequest(crumbs)).toThrow("at most 10000 parts, each a piece of the body");
+  const tinyChunks = new Uint8Array(end + 20_002).fill(1);
+  tinyChunks.set(streamed.subarray(0, end));
+  expect(() => readRequest(tinyChunks)).toThrow("at most 10000 parts, each a piece of the body");
 });
 
 test("a request's head length is checked for both framings", () => {
@@ -61,12 +61,16 @@ test("a request's head length is checked for both framings", () => {
 });
 
 test("interim responses and trailing zeros are skipped", () => {
-  const answer = { status: 404, fields: [["x", "\u00e9"]], body: Uint8Array.of(110, 111) } as const;
-  const written = writeResponse(answer);
-  expect(readResponse(written)).toEqual(answer);
+  const message = {
+    status: 404,
+    fields: [["x", "\u00e9"]],
+    body: Uint8Array.of(110, 111),
+  } as const;
+  const written = writeResponse(message);
+  expect(readResponse(written)).toEqual(message);
   const interim = Uint8Array.of(0x40, 103, 0);
   const padded = Uint8Array.of(1, ...interim, ...written.subarray(1), 0, 0, 0);
-  expect(readResponse(padded)).toEqual(answer);
+  expect(readResponse(padded)).toEqual(message);
 });
 
 test("malformed messages are refused with what was expected", () => {
@@ -76,7 +80,8 @@ test("malformed messages are refused with what was expected", () => {
     [example.subarray(0, 30), "fields, got the end"],
     [Uint8Array.of(...example, 1), "nothing but zeros at the end"],
   ] as const;
-  for (const [bytes, why] of expected) expect(() => readRequest(bytes)).toThrow(why);
+  for (const [bytes, expectedMessage] of expected)
+    expect(() => readRequest(bytes)).toThrow(expectedMessage);
   expect(() => readResponse(Uint8Array.of(1, 0))).toThrow("a status from 100 to 599, got 0");
   const response = { status: 200, fields: [["a", "\u0416"]], body: new Uint8Array() } as const;
   expect(() => writeResponse(response)).toThrow("expected bytes");

@@ -54,17 +54,17 @@ test("the RFC's response is decrypted", async () => {
 test("a request and its response can be decrypted only by their own parties", async () => {
   const { privateKey, publicKey } = await generateKeyPair();
   const key = { id: 7, publicKey };
-  const [asked, other] = await Promise.all([
+  const [sent, other] = await Promise.all([
     sealRequest(key, utf8ToBytes("who?")),
     sealRequest(key, utf8ToBytes("who?")),
   ]);
-  const opened = await openRequest(privateKey, asked.sealed);
+  const opened = await openRequest(privateKey, sent.sealed);
   expect(opened.request).toEqual(utf8ToBytes("who?"));
-  const answer = await opened.sealResponse(utf8ToBytes("me"));
-  expect(await asked.openResponse(answer)).toEqual(utf8ToBytes("me"));
-  await expect(other.openResponse(answer)).rejects.toThrow();
-  await expect(openRequest((await generateKeyPair()).privateKey, asked.sealed)).rejects.toThrow();
-  const elsewhere = Uint8Array.from(asked.sealed, (byte, at) => (at === 0 ? 8 : byte));
+  const sealedResponse = await opened.sealResponse(utf8ToBytes("me"));
+  expect(await sent.openResponse(sealedResponse)).toEqual(utf8ToBytes("me"));
+  await expect(other.openResponse(sealedResponse)).rejects.toThrow();
+  await expect(openRequest((await generateKeyPair()).privateKey, sent.sealed)).rejects.toThrow();
+  const elsewhere = Uint8Array.from(sent.sealed, (byte, at) => (at === 0 ? 8 : byte));
   await expect(openRequest(privateKey, elsewhere)).rejects.toThrow();
 });
 

@@ -4,7 +4,7 @@ import { readKeyConfig, sealRequest } from "../../../../node/src/services/privac
 import { createKeyRing } from "../../../../node/src/services/privacy/keys.ts";
 
 const hourMs = 3_600_000;
-const speaker = {
+const memberContext = {
   member: "0x1",
   endpoint: "http://node1.test",
   members: () => [],
@@ -16,13 +16,16 @@ const speaker = {
 test("keys rotate every hour, and the previous key stays valid for another hour", async () => {
   let nowMs = 0;
   const ring = createKeyRing(() => nowMs);
-  const { config } = await ring.statement(speaker);
+  const { config } = await ring.statement(memberContext);
   const key = readKeyConfig(hexToBytes(config));
   const open = async () => ring.open((await sealRequest(key, Uint8Array.of(7))).sealed);
   nowMs = hourMs - 1;
-  expect((await ring.statement(speaker)).config).toBe(config);
+  expect((await ring.statement(memberContext)).config).toBe(config);
   nowMs = hourMs;
-  const [later, same] = await Promise.all([ring.statement(speaker), ring.statement(speaker)]);
+  const [later, same] = await Promise.all([
+    ring.statement(memberContext),
+    ring.statement(memberContext),
+  ]);
   expect(later.config).not.toBe(config);
   expect(same).toEqual(later);
   expect(await open()).toMatchObject({ request: Uint8Array.of(7) });
@@ -33,6 +36,11 @@ test("keys rotate every hour, and the previous key stays valid for another hour"
 test("a key is not published without a quote, and a failed quote is retried", async () => {
   const ring = createKeyRing(() => 0);
   const quote = () => Promise.reject(new Error("the guest agent is away"));
-  await expect(ring.statement({ ...speaker, quote })).rejects.toThrow("the guest agent is away");
-  expect(await ring.statement(speaker)).toMatchObject({ quote: "quoted", signature: "signed" });
+  await expect(ring.statement({ ...memberContext, quote })).rejects.toThrow(
+    "the guest agent is away",
+  );
+  expect(await ring.statement(memberContext)).toMatchObject({
+    quote: "quoted",
+    signature: "signed",
+  });
 });

@@ -13,8 +13,8 @@ export type Member = {
   readonly url: string;
   /** Tells all nodes which member relays. */
   tell(body: object): Answered;
-  /** What another member receives from this one. */
-  answer(asked: Uint8Array): Promise<Uint8Array>;
+  /** Handles a request from another member, and returns the response. */
+  answer(payload: Uint8Array): Promise<Uint8Array>;
 };
 
 const echo = () =>
@@ -30,23 +30,23 @@ const echo = () =>
 
 export function startMembers(): readonly Member[] {
   const cluster = inMemory([obliviousRequests()]);
-  const tell = (body: object) => cluster.call("POST /api/v1/privacy/relays", { body });
+  const setRelaying = (body: object) => cluster.call("POST /api/v1/privacy/relays", { body });
   const nodes: readonly Member[] = cluster.cluster.members.map((wallet, nth) => {
     const privacy = obliviousRequests();
     const url = `http://node${nth + 1}.test`;
-    const here = {
+    const context = {
       ...cluster.at(privacy, wallet, () => expect.unreachable("no chain")),
       endpoint: url,
       quote: async (text: string) => ({ quote: Buffer.from(text).toString("hex"), eventLog: "[]" }),
-      ask: (whom: string, asked: Uint8Array): Promise<Uint8Array> =>
-        nodes.find((node) => node.wallet === whom)?.answer(asked) ?? expect.fail(),
+      ask: (recipient: string, payload: Uint8Array): Promise<Uint8Array> =>
+        nodes.find((node) => node.wallet === recipient)?.answer(payload) ?? expect.fail(),
       serve: async (request: Request): Promise<Response> => app.fetch(request),
     };
     const services = [privacy, echo(), counter];
-    const app = createApp({ ...fixture({ at: () => here as never }), services });
-    const answer = async (asked: Uint8Array) =>
-      privacy.answering.run?.(asked, here as never) ?? expect.fail();
-    return { app, wallet, url, tell, answer };
+    const app = createApp({ ...fixture({ at: () => context as never }), services });
+    const handlePeerRequest = async (payload: Uint8Array) =>
+      privacy.answering.run?.(payload, context as never) ?? expect.fail();
+    return { app, wallet, url, tell: setRelaying, answer: handlePeerRequest };
   });
   return nodes;
 }

@@ -2,20 +2,22 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { dominates, evolve, type Fitness } from "../../../../node/src/services/scheduler/nsga2.ts";
 
-const drawing = (...draws: readonly number[]) => {
+const fixedRandom = (...draws: readonly number[]) => {
   let next = 0;
   return () => draws[next++ % draws.length] ?? 0;
 };
 
 /** Schaffer's first problem: every x from 0 to 2 is a compromise between its two aims. */
 function schaffer(evaluationsMax: number) {
-  const judged: number[] = [];
+  const evaluated: number[] = [];
   // Multiples of the golden ratio fill the range from 0 to 1 evenly.
-  const random = drawing(...Array.from({ length: 9_973 }, (_, n) => (n * 0.618033988749895) % 1));
+  const random = fixedRandom(
+    ...Array.from({ length: 9_973 }, (_, n) => (n * 0.618033988749895) % 1),
+  );
   const front = evolve<number>({
     seeds: [-100, 90],
     evaluate(x) {
-      judged.push(x);
+      evaluated.push(x);
       return { genes: x, violations: [], merits: [-(x ** 2), -((x - 2) ** 2)] };
     },
     breed: (mother, father) => (mother + father) / 2 + (random() - 0.5) * 4,
@@ -23,7 +25,7 @@ function schaffer(evaluationsMax: number) {
     populationSize: 20,
     evaluationsMax,
   });
-  return { front: front.map(({ genes }) => genes), judged };
+  return { front: front.map(({ genes }) => genes), judged: evaluated };
 }
 
 test("the search covers the whole Pareto front evenly", () => {
@@ -65,7 +67,7 @@ test("the front without a search consists of the non-dominated seeds", () => {
         seeds: points,
         evaluate: (genes) => ({ ...genes, genes }),
         breed: (mother) => mother,
-        random: drawing(0),
+        random: fixedRandom(0),
         populationSize: 3,
         evaluationsMax: 0,
       });
@@ -86,7 +88,7 @@ test("a seed that was crowded out still excludes the solutions that it dominates
     seeds: [left, right, middle, crowded],
     evaluate: (genes) => ({ genes, violations: [], merits: genes.split(",").map(Number) }),
     breed: () => children.shift() ?? left,
-    random: drawing(0),
+    random: fixedRandom(0),
     populationSize: 3,
     evaluationsMax: 13,
   });

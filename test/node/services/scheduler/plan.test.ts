@@ -9,23 +9,23 @@ import {
 import { createMeritCalculator } from "../../../../node/src/services/scheduler/score.ts";
 import type { Job, Worker } from "../../../../node/src/services/scheduler/types.ts";
 
-const worker = (address: string, its: Partial<Worker> = {}): Worker => ({
+const worker = (address: string, overrides: Partial<Worker> = {}): Worker => ({
   address,
   verified: false,
   reputation: 500,
   docker: true,
   wasm: true,
   network: true,
-  free: its.total ?? { cpu: 4, memoryMb: 8192 },
+  free: overrides.total ?? { cpu: 4, memoryMb: 8192 },
   total: { cpu: 4, memoryMb: 8192 },
   gpuModel: null,
   vramMb: 0,
   latencyMs: 20,
   price: 1,
   group: address,
-  ...its,
+  ...overrides,
 });
-const job = (id: string, its: Partial<Job> = {}): Job => ({
+const job = (id: string, overrides: Partial<Job> = {}): Job => ({
   id,
   kind: "docker",
   needs: { cpu: 1, memoryMb: 1024 },
@@ -39,12 +39,12 @@ const job = (id: string, its: Partial<Job> = {}): Job => ({
   reward: 1e15,
   provider: null,
   avoid: [],
-  ...its,
+  ...overrides,
 });
 const cpu = (count: number) => ({ cpu: count, memoryMb: 1024 });
 const placed = ({ assignments }: Plan): Record<string, string> =>
   Object.fromEntries(assignments.map((each) => [each.job, each.worker]));
-const why = ({ waiting }: Plan) => waiting.map((each) => each.why);
+const waitingReasons = ({ waiting }: Plan) => waiting.map((each) => each.why);
 
 test("jobs are placed by priority, then by age, and wait if there is no room", () => {
   const jobs = [
@@ -71,13 +71,13 @@ test.each([
   [{ needs: cpu(4) }, "all 2 who could are busy"],
 ] satisfies [Partial<Job>, string][])(
   "a job that requires %o waits with the reason: %s",
-  (asked, reason) => {
+  (requirements, reason) => {
     const workers = [
       worker("a", { wasm: false, free: cpu(3), gpuModel: "A100", vramMb: 40_000 }),
       worker("b", { wasm: false, free: cpu(3), reputation: 800 }),
     ];
-    expect(why(plan(workers, [job("j", asked)]))).toEqual([reason]);
-    expect(why(plan([], [job("j", asked)]))).toEqual(["there are no workers"]);
+    expect(waitingReasons(plan(workers, [job("j", requirements)]))).toEqual([reason]);
+    expect(waitingReasons(plan([], [job("j", requirements)]))).toEqual(["there are no workers"]);
   },
 );
 
@@ -177,7 +177,7 @@ const amounts = (max: number) =>
   });
 const workers = fc
   .uniqueArray(fc.constantFrom(...names), { maxLength: 6 })
-  .chain((addresses) => fc.tuple(...addresses.map(workerAt)));
+  .chain((addresses) => fc.tuple(...addresses.map(arbitraryWorker)));
 const jobs = fc
   .array(
     fc.record({
@@ -198,7 +198,7 @@ const jobs = fc
   )
   .map((all) => all.map((each, index): Job => ({ ...each, id: `${index}` })));
 
-function workerAt(address: string): fc.Arbitrary<Worker> {
+function arbitraryWorker(address: string): fc.Arbitrary<Worker> {
   return fc
     .record({
       verified: fc.boolean(),
@@ -214,22 +214,22 @@ function workerAt(address: string): fc.Arbitrary<Worker> {
       busy: fc.constantFrom(0, 0.5),
       group: fc.constantFrom("x", "y", "z"),
     })
-    .map(({ busy, ...its }) => {
+    .map(({ busy, ...fields }) => {
       const free = {
-        cpu: its.total.cpu * (1 - busy),
-        memoryMb: Math.floor(its.total.memoryMb / 2),
+        cpu: fields.total.cpu * (1 - busy),
+        memoryMb: Math.floor(fields.total.memoryMb / 2),
       };
-      return { ...its, address, free };
+      return { ...fields, address, free };
     });
 }
 
 /** The plain calculation: the sum of the jobs placed there, in thousandths of a CPU. */
-function leftOf(worker: Worker, all: readonly Job[], { assignments }: Plan) {
-  const its = assignments.flatMap((each) =>
+function remainingCapacity(worker: Worker, all: readonly Job[], { assignments }: Plan) {
+  const assigned = assignments.flatMap((each) =>
     each.worker === worker.address ? all.filter(({ id }) => id === each.job) : [],
   );
   const sum = (amount: (job: Job) => number) =>
-    its.reduce((total, each) => total + amount(each), 0);
+    assigned.reduce((total, each) => total + amount(each), 0);
   return {
     milliCpu: Math.round(worker.free.cpu * 1000) - sum(({ needs }) => Math.round(needs.cpu * 1000)),
     memoryMb: worker.free.memoryMb - sum(({ needs }) => needs.memoryMb),
@@ -237,7 +237,7 @@ function leftOf(worker: Worker, all: readonly Job[], { assignments }: Plan) {
   };
 }
 
-function isAble(worker: Worker, job: Job): boolean {
+function isEligible(worker: Worker, job: Job): boolean {
   return (
     (job.kind === "docker" ? worker.docker : worker.wasm) &&
     (job.gpuModel === null || job.gpuModel === worker.gpuModel) &&
@@ -254,16 +254,18 @@ describe("for any workers, jobs and strategy", () => {
   test("each job is placed once or waits, within each worker's capacity and capabilities", () => {
     fc.assert(
       fc.property(workers, jobs, options, (workers, jobs, options) => {
-        const made = plan(workers, jobs, options);
-        const named = [...made.assignments, ...made.waiting].map((each) => each.job);
+        const result = plan(workers, jobs, options);
+        const named = [...result.assignments, ...result.waiting].map((each) => each.job);
         expect(named.sort()).toEqual(jobs.map(({ id }) => id).sort());
         for (const worker of workers) {
-          expect(Math.min(...Object.values(leftOf(worker, jobs, made)))).toBeGreaterThanOrEqual(0);
+          expect(
+            Math.min(...Object.values(remainingCapacity(worker, jobs, result))),
+          ).toBeGreaterThanOrEqual(0);
         }
-        for (const each of made.assignments) {
+        for (const each of result.assignments) {
           const worker = workers.find(({ address }) => address === each.worker);
           const job = jobs.find(({ id }) => id === each.job);
-          expect(worker && job && isAble(worker, job)).toBe(true);
+          expect(worker && job && isEligible(worker, job)).toBe(true);
         }
       }),
     );
@@ -272,16 +274,16 @@ describe("for any workers, jobs and strategy", () => {
   test("no job waits while an eligible worker has room", () => {
     fc.assert(
       fc.property(workers, jobs, options, (workers, jobs, options) => {
-        const made = plan(workers, jobs, options);
-        const waiting = jobs.filter(({ id }) => made.waiting.some((each) => each.job === id));
+        const result = plan(workers, jobs, options);
+        const waiting = jobs.filter(({ id }) => result.waiting.some((each) => each.job === id));
         const overlooked = waiting.filter((job) =>
           workers.some((worker) => {
-            const left = leftOf(worker, jobs, made);
+            const left = remainingCapacity(worker, jobs, result);
             const hasRoom =
               left.milliCpu >= Math.round(job.needs.cpu * 1000) &&
               left.memoryMb >= job.needs.memoryMb &&
               left.vramMb >= job.vramMb;
-            return hasRoom && isAble(worker, job);
+            return hasRoom && isEligible(worker, job);
           }),
         );
         expect(overlooked).toEqual([]);
@@ -311,15 +313,15 @@ test("pareto is never worse than the trust or cost strategy in both trust and co
   fc.assert(
     fc.property(workers, sameRank, options, (workers, jobs, { seed }) => {
       const merits = createMeritCalculator(workers);
-      const measured = (made: Plan) => {
-        const its = workers.flatMap((worker) =>
-          made.assignments.flatMap((each) =>
+      const measured = (result: Plan) => {
+        const assignedMerits = workers.flatMap((worker) =>
+          result.assignments.flatMap((each) =>
             each.worker === worker.address ? [merits(worker)] : [],
           ),
         );
         const sum = (merit: "trust" | "cost") =>
-          its.reduce((total, each) => total + each[merit], 0);
-        return { waiting: made.waiting.length, trust: sum("trust"), cost: sum("cost") };
+          assignedMerits.reduce((total, each) => total + each[merit], 0);
+        return { waiting: result.waiting.length, trust: sum("trust"), cost: sum("cost") };
       };
       const weights = { latency: 0, load: 0, trust: 1, cost: 1 };
       const found = measured(

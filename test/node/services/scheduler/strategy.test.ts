@@ -3,7 +3,7 @@ import type { HistoryEntry, Job } from "../../../../node/src/services/jobs/schem
 import type { Plan } from "../../../../node/src/services/scheduler/plan.ts";
 import { ann, annsAddress, bob, bobsAddress, createMarket, type Market } from "../jobs/market.ts";
 
-const jobIn = ({ get }: Market, id: string) => get(`/api/v1/jobs/${id}`) as Job;
+const getJob = ({ get }: Market, id: string) => get(`/api/v1/jobs/${id}`) as Job;
 
 /** Both jobs fit only if the small one, which comes first, leaves the roomier worker to the large one. */
 function tightMarket() {
@@ -14,7 +14,7 @@ function tightMarket() {
     market.call(`POST /api/v1/workers/${worker}/verify`);
   }
   const ids = [2, 4].map((cpu) => market.create({ requirements: { cpu, memoryMb: 1 } }));
-  return { market, workers: () => ids.map((id) => jobIn(market, id).worker) };
+  return { market, workers: () => ids.map((id) => getJob(market, id).worker) };
 }
 
 test("pareto places jobs once an operator chooses it, and their history says why", async () => {
@@ -69,13 +69,13 @@ test("a job that only one worker can do is offered to it again after a pause, th
   for (const pause of [10, 20]) {
     fail(market, ann, id);
     await wait(market, pause - 1, [ann]);
-    expect(jobIn(market, id).status).toBe("open");
+    expect(getJob(market, id).status).toBe("open");
     await wait(market, 2, [ann]);
-    expect(jobIn(market, id)).toMatchObject({ status: "assigned", worker: annsAddress });
+    expect(getJob(market, id)).toMatchObject({ status: "assigned", worker: annsAddress });
   }
   fail(market, ann, id);
   await wait(market, 70, [ann]);
-  expect(jobIn(market, id)).toMatchObject({ status: "open", attempt: 3 });
+  expect(getJob(market, id)).toMatchObject({ status: "open", attempt: 3 });
 });
 
 test("a job is not offered to the same worker again while another could do it, even a busy one", async () => {
@@ -85,5 +85,5 @@ test("a job is not offered to the same worker again while another could do it, e
   market.say(bob, `POST /api/v1/jobs/${other}/claim`);
   fail(market, ann, id);
   await wait(market, 20, [ann, bob]);
-  expect(jobIn(market, id).status).toBe("open");
+  expect(getJob(market, id).status).toBe("open");
 });

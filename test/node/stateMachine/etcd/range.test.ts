@@ -1,4 +1,4 @@
-/** Compares Range's answers with the plain way: find all, sort all, cut. */
+/** Compares Range's responses with a naive implementation: find all keys, sort them, and apply the limit. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
@@ -19,21 +19,21 @@ import {
   ValueUnavailableError,
 } from "../../../../node/src/store/storedValues.ts";
 
-const keyOf = (at: number) => toBytes(`k${String(at).padStart(6, "0")}`);
+const makeKey = (at: number) => toBytes(`k${String(at).padStart(6, "0")}`);
 
-function spaceOf(values: readonly string[]): Keyspace {
+function makeKeyspace(values: readonly string[]): Keyspace {
   const space = emptyKeyspace();
   for (const [at, value] of values.entries()) {
-    const written = { key: keyOf(at), value: toBytes(value), lease: noBytes, salt: noBytes };
+    const written = { key: makeKey(at), value: toBytes(value), lease: noBytes, salt: noBytes };
     put(space, written, at + 2);
   }
   return space;
 }
 
-const ask = (data: Keyspace, asked: Partial<typeof rangeRequest.empty>) =>
+const runRange = (data: Keyspace, fields: Partial<typeof rangeRequest.empty>) =>
   range(
     { data, revision: data.revision, compacted: 0 },
-    create(rangeRequest, { key: toBytes("k"), range_end: toBytes("l"), ...asked }),
+    create(rangeRequest, { key: toBytes("k"), range_end: toBytes("l"), ...fields }),
   );
 
 test("a sorted range with a limit returns the first keys of the full sorted range", () => {
@@ -48,39 +48,42 @@ test("a sorted range with a limit returns the first keys of the full sorted rang
   });
   fc.assert(
     fc.property(values, asked, (held, request) => {
-      const { kvs, more, count } = finish(ask(spaceOf(held), request));
+      const { kvs, more, count } = finish(runRange(makeKeyspace(held), request));
       const passing = held
-        .map((value, at) => ({ key: keyOf(at) as string, value, mod: at + 2 }))
+        .map((value, at) => ({ key: makeKey(at) as string, value, mod: at + 2 }))
         .filter(({ mod }) => mod >= request.min_mod_revision);
       const by = { KEY: "key", VALUE: "value", MOD: "mod" }[request.sort_target] as "key";
       const sign = request.sort_order === "DESCEND" ? -1 : 1;
       passing.sort((a, b) => (a[by] === b[by] ? 0 : a[by] < b[by] ? -sign : sign));
-      const shown = request.limit > 0 ? passing.slice(0, request.limit) : passing;
-      expect(kvs.map(({ key }) => key)).toEqual(shown.map(({ key }) => key));
-      expect({ more, count }).toEqual({ more: shown.length < passing.length, count: held.length });
+      const expected = request.limit > 0 ? passing.slice(0, request.limit) : passing;
+      expect(kvs.map(({ key }) => key)).toEqual(expected.map(({ key }) => key));
+      expect({ more, count }).toEqual({
+        more: expected.length < passing.length,
+        count: held.length,
+      });
     }),
   );
 });
 
-function stepsOf(steps: Steps<unknown>): number {
+function countSteps(steps: Steps<unknown>): number {
   for (let count = 1; ; count += 1) if (steps.next().done === true) return count;
 }
 
 test("a sorted range with a small limit takes steps in proportion to the number of keys", () => {
   // The worst order: each key comes before all those found so far.
   const values = Array.from({ length: 20_000 }, (_, at) => String(99_999 - at));
-  const data = spaceOf(values);
-  const first = ask(data, { sort_target: "VALUE", limit: 1 });
-  expect(stepsOf(first)).toBe(20);
-  expect(stepsOf(ask(data, { sort_target: "VALUE" }))).toBeGreaterThan(100);
+  const data = makeKeyspace(values);
+  const first = runRange(data, { sort_target: "VALUE", limit: 1 });
+  expect(countSteps(first)).toBe(20);
+  expect(countSteps(runRange(data, { sort_target: "VALUE" }))).toBeGreaterThan(100);
 });
 
 test("a range returns the keys of its revision, even if they change between steps", () => {
-  const data = spaceOf(Array.from({ length: 3_000 }, () => "old"));
-  const steps = ask(data, {});
+  const data = makeKeyspace(Array.from({ length: 3_000 }, () => "old"));
+  const steps = runRange(data, {});
   steps.next();
   for (const at of [1, 2_500, 9_000]) {
-    const written = { key: keyOf(at), value: toBytes("new"), lease: noBytes, salt: noBytes };
+    const written = { key: makeKey(at), value: toBytes("new"), lease: noBytes, salt: noBytes };
     put(data, written, data.revision + 1);
   }
   const { kvs } = finish(steps);
@@ -90,9 +93,9 @@ test("a range returns the keys of its revision, even if they change between step
 
 test("a response over 2,000 MiB is refused, and can be read in pages", () => {
   // All keys share one text, so this takes little memory.
-  const data = spaceOf(Array<string>(2_001).fill("x".repeat(1_048_576)));
+  const data = makeKeyspace(Array<string>(2_001).fill("x".repeat(1_048_576)));
   const reading = { data, revision: data.revision, compacted: 0 };
-  const all = create(rangeRequest, { key: keyOf(0), range_end: toBytes("\0") });
+  const all = create(rangeRequest, { key: makeKey(0), range_end: toBytes("\0") });
   expect(() => finish(range(reading, all))).toThrow("at most 2000 MiB; ask for fewer keys");
   expect(finish(range(reading, { ...all, keys_only: true })).kvs).toHaveLength(2_001);
   const { kvs, more } = finish(range(reading, { ...all, limit: 1_999 }));
@@ -100,21 +103,21 @@ test("a response over 2,000 MiB is refused, and can be read in pages", () => {
 });
 
 test("a page and a count take a few steps however many keys follow, also at an old revision during writes", () => {
-  const data = spaceOf(Array.from({ length: 30_000 }, () => ""));
+  const data = makeKeyspace(Array.from({ length: 30_000 }, () => ""));
   const { revision } = data;
   const deleteInEveryRun = (first: number) => {
     for (let at = first; at < 30_000; at += 400)
-      deleteKeys(data, singleKey(keyOf(at)), data.revision + 1);
+      deleteKeys(data, singleKey(makeKey(at)), data.revision + 1);
   };
   deleteInEveryRun(0);
-  expect(finish(ask(data, { revision, limit: 10 })).count).toBe(30_000);
+  expect(finish(runRange(data, { revision, limit: 10 })).count).toBe(30_000);
   deleteInEveryRun(1);
 
-  const page = { key: keyOf(10), revision, limit: 10 };
-  expect(stepsOf(ask(data, page))).toBe(2);
-  expect(finish(ask(data, page))).toMatchObject({ count: 29_990, more: true });
-  expect(stepsOf(ask(data, { count_only: true }))).toBe(1);
-  expect(finish(ask(data, { count_only: true })).count).toBe(29_850);
+  const page = { key: makeKey(10), revision, limit: 10 };
+  expect(countSteps(runRange(data, page))).toBe(2);
+  expect(finish(runRange(data, page))).toMatchObject({ count: 29_990, more: true });
+  expect(countSteps(runRange(data, { count_only: true }))).toBe(1);
+  expect(finish(runRange(data, { count_only: true })).count).toBe(29_850);
 });
 
 test.each([
@@ -137,9 +140,9 @@ test.each([
     hold: reader.hold,
   });
   for (const revision of [2, 3]) {
-    put(data, { key: keyOf(0), value: toBytes("v"), lease: noBytes, salt: noBytes }, revision);
+    put(data, { key: makeKey(0), value: toBytes("v"), lease: noBytes, salt: noBytes }, revision);
   }
-  const steps = ask(data, { revision: 2 });
+  const steps = runRange(data, { revision: 2 });
   expect(steps.next().value).toBeInstanceOf(Promise);
   compactTo(data, compacted, 10);
   expect(() => steps.next()).toThrow(why);

@@ -48,9 +48,9 @@ test.each(lengths)(
     const response_put = create(putResponse, { header: own, prev_kv });
     const responses = [create(responseOp, { response_put })];
     const whole = create(txnResponse, { header: own, succeeded: true, responses });
-    const answer = encodeText(putResponse, response_put);
-    expect(wrapPutResponse(answer)).toBe(encodeText(txnResponse, whole));
-    expect(unwrapPutResponse(wrapPutResponse(answer))).toBe(answer);
+    const response = encodeText(putResponse, response_put);
+    expect(wrapPutResponse(response)).toBe(encodeText(txnResponse, whole));
+    expect(unwrapPutResponse(wrapPutResponse(response))).toBe(response);
   },
 );
 
@@ -74,9 +74,9 @@ test("a single put has the same effect as a put beside another operation", () =>
   const commands = [transactionWith({ request_put }), transactionWith({ request_txn })];
   const written = machines.map((machine, at) => {
     const command = commands[at] ?? "";
-    const asked = { caller: null, service: "etcd/txn", idempotencyKey: null, command };
-    const place = { index: 1, term: term(1), timeMs: 0 };
-    return machine.propose(encodeRequest(asked), place);
+    const request = { caller: null, service: "etcd/txn", idempotencyKey: null, command };
+    const position = { index: 1, term: term(1), timeMs: 0 };
+    return machine.propose(encodeRequest(request), position);
   });
   expect(written[0]).toEqual(written[1]);
 });

@@ -17,12 +17,12 @@ import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { emptyStore } from "../../../../node/src/store/store.ts";
 
-const keysThere = 100;
+const existingKeyCount = 100;
 
 /** Puts 50 keys on a lease that has a hundred. @returns how often the lease's keys were iterated */
 function putOnLease(rights: Rights): number {
-  const place = { index: 1, term: term(1), timeMs: 0 };
-  const transaction = beginTransaction(emptyStore(), place, {
+  const position = { index: 1, term: term(1), timeMs: 0 };
+  const transaction = beginTransaction(emptyStore(), position, {
     writes: [],
     makeSalt: () => toBytes("s".repeat(16)),
     leaseTimes: timeless,
@@ -35,11 +35,11 @@ function putOnLease(rights: Rights): number {
   });
   const lease = encodeLeaseId(7n);
   grant(transaction, lease, 60);
-  for (let at = 0; at < keysThere; at += 1) attach(transaction, lease, toBytes(`k${at}`));
-  let looks = 0;
-  const visitInSteps: typeof transaction.visitInSteps = (...given) => {
-    looks += 1;
-    return transaction.visitInSteps(...given);
+  for (let at = 0; at < existingKeyCount; at += 1) attach(transaction, lease, toBytes(`k${at}`));
+  let visitCount = 0;
+  const visitInSteps: typeof transaction.visitInSteps = (...args) => {
+    visitCount += 1;
+    return transaction.visitInSteps(...args);
   };
   const success = Array.from({ length: 50 }, (_, at) =>
     create(requestOp, { request_put: create(putRequest, { key: toBytes(`n${at}`), lease: 7n }) }),
@@ -50,16 +50,19 @@ function putOnLease(rights: Rights): number {
       create(txnRequest, { success }),
     ),
   );
-  return looks;
+  return visitCount;
 }
 
 test("puts on a lease do not each check all of its keys", () => {
   expect(putOnLease(allRights)).toBe(0);
-  const asked: string[] = [];
+  const checkedKeys: string[] = [];
   const allowed = () => undefined;
-  const limited = { ...allRights, requireWrite: ({ from }: { from: string }) => asked.push(from) };
+  const limited = {
+    ...allRights,
+    requireWrite: ({ from }: { from: string }) => checkedKeys.push(from),
+  };
   expect(putOnLease({ ...limited, requireRead: allowed })).toBe(1);
-  expect(asked.length).toBeLessThan(keysThere);
+  expect(checkedKeys.length).toBeLessThan(existingKeyCount);
 });
 
 test("a caller who may not write one key of a lease cannot attach keys to it", () => {

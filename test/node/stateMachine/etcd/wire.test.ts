@@ -14,19 +14,19 @@ import {
 import { decode, encode, encodeSteps } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 
-const putOf = (length: number) =>
+const makePut = (length: number) =>
   create(requestOp, {
     request_put: create(putRequest, { key: toBytes("k"), value: toBytes("v".repeat(length)) }),
   });
 
 test("a nested message is prefixed by its length", () => {
-  const bytes = encode(requestOp, putOf(2));
+  const bytes = encode(requestOp, makePut(2));
   expect([...bytes]).toEqual([0x12, 7, 0x0a, 1, 0x6b, 0x12, 2, 0x76, 0x76]);
 });
 
 test("nested messages survive a round trip, for any size of the length prefix", () => {
   for (const length of [0, 100, 118, 119, 120, 121, 122, 123, 16_370, 16_376, 16_380, 2_097_150]) {
-    const txn = create(txnRequest, { success: [putOf(length), putOf(1)] });
+    const txn = create(txnRequest, { success: [makePut(length), makePut(1)] });
     expect(decode(txnRequest, encode(txnRequest, txn))).toEqual(txn);
   }
 });
@@ -67,7 +67,10 @@ test("64-bit integers survive a round trip, signed and unsigned", () => {
 
 test("messages share no mutable list", () => {
   const [first, second] = [create(txnRequest, {}), create(txnRequest, {})];
-  const read = decode(txnRequest, encode(txnRequest, create(txnRequest, { success: [putOf(1)] })));
+  const read = decode(
+    txnRequest,
+    encode(txnRequest, create(txnRequest, { success: [makePut(1)] })),
+  );
   expect(read.success).toHaveLength(1);
   expect([first.success, second.success]).toEqual([[], []]);
   expect(() => (first.success as unknown[]).push(1)).toThrow(TypeError);

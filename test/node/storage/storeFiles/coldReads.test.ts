@@ -11,10 +11,10 @@ import { FileReader } from "../../../../node/src/storage/storeFiles/dataFile.ts"
 import { createValueCache } from "../../../../node/src/storage/storeFiles/valueCache.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import {
-  deletionOf,
+  makeDelete,
+  makePut,
   makeValue,
   openMember,
-  putOf,
   restart,
   run,
   type TestMember,
@@ -48,9 +48,9 @@ test("a transaction loads the values that it compares, keeps or returns", async 
   const guard = { key: toBytes("k100"), target: "VALUE", value: toBytes(makeValue("a")) } as const;
   const { succeeded, responses } = await member.transact({
     compare: [create(schema.compare, guard)],
-    success: [putOf("k101", "", { ignore_value: true }), deletionOf("k102", { prev_kv: true })],
+    success: [makePut("k101", "", { ignore_value: true }), makeDelete("k102", { prev_kv: true })],
   });
-  const single = await member.transact({ success: [putOf("k103", "x", { prev_kv: true })] });
+  const single = await member.transact({ success: [makePut("k103", "x", { prev_kv: true })] });
   expect(succeeded).toBe(true);
   expect([
     await member.read("k101"),
@@ -63,14 +63,14 @@ test("a range larger than the cache reads each value only when it is sent", asyn
   const large = Array.from({ length: 60 }, (_, at) => makeValue(`${at}`, at % 2 ? 700_000 : 300));
   const member = await startCold(large);
   const reads = vi.spyOn(FileReader.prototype, "read");
-  const answer = await readAll(member);
-  const readAhead = await run(startReadAhead(answer));
+  const response = await readAll(member);
+  const readAhead = await run(startReadAhead(response));
   const length = encode(
     schema.rangeResponse,
-    (await run(readAhead.blank())) as typeof answer,
+    (await run(readAhead.blank())) as typeof response,
   ).length;
   expect(reads).not.toHaveBeenCalled();
-  const parts = encodeParts(schema.rangeResponse, answer);
+  const parts = encodeParts(schema.rangeResponse, response);
   const sent: Uint8Array[] = [];
   for (;;) {
     await run(readAhead.load());

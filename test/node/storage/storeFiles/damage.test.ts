@@ -3,12 +3,12 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { notCached } from "../../../../node/src/store/storedValues.ts";
 import { flipBit } from "../sample.ts";
-import { makeValue, openMember, putOf, restart, run } from "./member.ts";
+import { makePut, makeValue, openMember, restart, run } from "./member.ts";
 
-type Place = { readonly path: string; readonly offset: number };
+type ValueLocation = { readonly path: string; readonly offset: number };
 
 /** Two members with the same keys. The first has restarted after `damage` to the value of `b`. */
-async function startDamaged(damage: (place: Place) => void) {
+async function startDamaged(damage: (place: ValueLocation) => void) {
   const [before, other] = [await openMember(), await openMember()];
   before.followers.push(other.machine);
   for (const key of ["a", "b", "c"]) await before.put(key, makeValue(key));
@@ -19,9 +19,9 @@ async function startDamaged(damage: (place: Place) => void) {
   return { member, other, place, intact };
 }
 
-const flip = ({ path, offset }: Place) => flipBit(path, offset + 100);
+const flip = ({ path, offset }: ValueLocation) => flipBit(path, offset + 100);
 
-test.each<[string, (place: Place) => void]>([
+test.each<[string, (place: ValueLocation) => void]>([
   ["a flipped bit in a value", flip],
   ["a flipped bit in a salt", ({ path, offset }) => flipBit(path, offset)],
   ["a file that is cut off", ({ path, offset }) => truncateSync(path, offset + 5)],
@@ -80,7 +80,7 @@ test("a wrong value from another member is not accepted", async () => {
 
 test("a write that needs a lost value changes nothing, and a plain put replaces it", async () => {
   const { member } = await startDamaged(flip);
-  const success = [putOf("a", "1"), putOf("b", "2", { prev_kv: true })];
+  const success = [makePut("a", "1"), makePut("b", "2", { prev_kv: true })];
   await expect(member.transact({ success })).rejects.toThrow("is damaged");
   expect(await member.read("a")).toBe(makeValue("a"));
   await member.put("b", "new");

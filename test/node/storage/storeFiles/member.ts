@@ -27,8 +27,8 @@ import type { Steps } from "../../../../node/src/store/steps.ts";
 import { loadValues, StoredVersion } from "../../../../node/src/store/storedValues.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { storeOptions } from "../../../support/raising.ts";
-import { bootOf } from "../../consensus/support.ts";
-import { membership, openNoting, treeOf } from "../sample.ts";
+import { makeBoot } from "../../consensus/support.ts";
+import { makeTree, membership, openTestJournal } from "../sample.ts";
 
 export type TestMember = Awaited<ReturnType<typeof openMember>>;
 
@@ -40,7 +40,7 @@ export type MemberOptions = Pick<JournalOptions, "disk"> & {
   readonly version?: number;
 };
 
-/** Takes steps as a node does, and waits where they ask for it. */
+/** Runs steps as a node does, and waits whenever they yield a promise. */
 export function run<Result>(steps: Steps<Result>): Promise<Result> {
   return new Promise((resolve, reject) => {
     function* reporting(): Steps<void> {
@@ -56,7 +56,7 @@ export function run<Result>(steps: Steps<Result>): Promise<Result> {
 
 export const makeValue = (label: string, bytes = 1_000): string => label.padEnd(bytes, `.${label}`);
 
-export function putOf(key: string, value: string, more: Partial<schema.PutRequest> = {}) {
+export function makePut(key: string, value: string, more: Partial<schema.PutRequest> = {}) {
   const request_put = create(schema.putRequest, {
     key: toBytes(key),
     value: toBytes(value),
@@ -65,7 +65,7 @@ export function putOf(key: string, value: string, more: Partial<schema.PutReques
   return create(schema.requestOp, { request_put });
 }
 
-export function deletionOf(key: string, more: Partial<schema.DeleteRangeRequest> = {}) {
+export function makeDelete(key: string, more: Partial<schema.DeleteRangeRequest> = {}) {
   const request_delete_range = create(schema.deleteRangeRequest, { key: toBytes(key), ...more });
   return create(schema.requestOp, { request_delete_range });
 }
@@ -73,18 +73,18 @@ export function deletionOf(key: string, more: Partial<schema.DeleteRangeRequest>
 /** Restores the directory's snapshot, if it has one. */
 export async function openMember(options: MemberOptions = {}) {
   const { directory = temporaryFolder(), sealKey = new Uint8Array(32).fill(1) } = options;
-  const opened = await openNoting(directory, options.disk ? { disk: options.disk } : {});
+  const opened = await openTestJournal(directory, options.disk ? { disk: options.disk } : {});
   const { journal } = opened;
-  /** Each answers this member's requests. */
+  /** The request handlers of the other members. */
   const others: ((payload: Uint8Array) => Promise<Uint8Array>)[] = [];
-  const request: Peers["request"] = async (to, asked) => {
-    const answer = others.find((_, slot) => bootOf(slot).member === to.member);
-    if (answer === undefined || asked.kind !== "service") throw new Error("no such member");
-    return { kind: "service", answer: await answer(asked.payload) };
+  const request: Peers["request"] = async (to, peerRequest) => {
+    const handler = others.find((_, slot) => makeBoot(slot).member === to.member);
+    if (handler === undefined || peerRequest.kind !== "service") throw new Error("no such member");
+    return { kind: "service", answer: await handler(peerRequest.payload) };
   };
   const client = createFileClient(
     () => ({ request }) as Peers,
-    () => others.map((_, slot) => bootOf(slot)),
+    () => others.map((_, slot) => makeBoot(slot)),
   );
   const resident = [prefixInterval(toBytes("service/"))];
   const files = journal.openStoreFiles({ sealKey, resident, fetchValues: client.fetchValues });
@@ -100,13 +100,13 @@ export async function openMember(options: MemberOptions = {}) {
   }
 
   /** @returns the result @throws the reason of a refusal */
-  async function execute(given: Uint8Array): Promise<string> {
-    const place = { index: index + 1, term: term(1), timeMs: 1_000 };
-    const proposed = await run(machine.proposeInSteps(given, place));
+  async function execute(encodedRequest: Uint8Array): Promise<string> {
+    const position = { index: index + 1, term: term(1), timeMs: 1_000 };
+    const proposed = await run(machine.proposeInSteps(encodedRequest, position));
     if (proposed.payload === null) throw new Error(JSON.stringify(proposed.fault));
     index += 1;
-    for (const follower of followers) follower.apply({ ...place, payload: proposed.payload });
-    const outcome = machine.apply({ ...place, payload: proposed.payload });
+    for (const follower of followers) follower.apply({ ...position, payload: proposed.payload });
+    const outcome = machine.apply({ ...position, payload: proposed.payload });
     if (outcome?.kind !== "applied") throw new Error(JSON.stringify(outcome));
     return outcome.result;
   }
@@ -123,7 +123,7 @@ export async function openMember(options: MemberOptions = {}) {
   async function capture(): Promise<Snapshot | null> {
     const at = { index, term: term(1), hash: hash(String(index).padStart(64, "0")) };
     const state = await run(machine.captureWith((store, now) => files.write(store, now, at)));
-    return state && { at, membership, tree: treeOf(index), state };
+    return state && { at, membership, tree: makeTree(index), state };
   }
 
   const find = (key: string) => versionAt(machine.store().data, toBytes(key), Infinity);
@@ -140,7 +140,7 @@ export async function openMember(options: MemberOptions = {}) {
     transact,
     capture,
     find,
-    put: (key: string, value: string) => transact({ success: [putOf(key, value)] }),
+    put: (key: string, value: string) => transact({ success: [makePut(key, value)] }),
     async compact(revision = machine.committed().data): Promise<void> {
       const compaction = create(schema.compactionRequest, { revision });
       await command("etcd/compact", encodeText(schema.compactionRequest, compaction));
@@ -163,9 +163,9 @@ export async function openMember(options: MemberOptions = {}) {
     },
     answer: (payload: Uint8Array) =>
       handleFileRequest(payload, { files, data: machine.store().data }),
-    list: (ending: string) => readdirSync(directory).filter((name) => name.endsWith(ending)),
-    measure: (ending: string): number =>
-      member.list(ending).reduce((sum, name) => {
+    list: (suffix: string) => readdirSync(directory).filter((name) => name.endsWith(suffix)),
+    measure: (suffix: string): number =>
+      member.list(suffix).reduce((sum, name) => {
         return sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0);
       }, 0),
   };

@@ -9,8 +9,8 @@ import { finish } from "../../../../node/src/store/steps.ts";
 import { StoredVersion } from "../../../../node/src/store/storedValues.ts";
 import { storeOptions } from "../../../support/raising.ts";
 import { faultyDisk } from "../faultyDisk.ts";
-import { flipBit, openNoting } from "../sample.ts";
-import { deletionOf, makeValue, openMember, restart, run, type TestMember } from "./member.ts";
+import { flipBit, openTestJournal } from "../sample.ts";
+import { makeDelete, makeValue, openMember, restart, run, type TestMember } from "./member.ts";
 
 const key = fc.constantFrom("a", "b", "c", "d", "service/e");
 const action = fc.oneof(
@@ -31,7 +31,7 @@ test("a store in files equals one in memory, through snapshots, compactions and 
       else if (each === "restart") member = await restart(member);
       else if ("put" in each)
         await member.put(each.put, makeValue(`${number}`).slice(0, each.bytes));
-      else if ("remove" in each) await member.transact({ success: [deletionOf(each.remove)] });
+      else if ("remove" in each) await member.transact({ success: [makeDelete(each.remove)] });
       else {
         const { data, compacted } = inMemory.committed();
         if (data - each.compactBack > compacted) await member.compact(data - each.compactBack);
@@ -104,7 +104,7 @@ test.each([
   await member.snapshot();
   await member.journal.close();
   damage(join(member.directory, member.list(".index")[0] ?? ""));
-  const { journal } = await openNoting(member.directory);
+  const { journal } = await openTestJournal(member.directory);
   expect(journal.recovered).toMatchObject({ snapshot: null, damage: { isAccepted: false } });
 });
 

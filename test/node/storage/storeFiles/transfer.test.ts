@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
 import type { FetchPiece } from "../../../../node/src/runtime/state/storeFiles.ts";
-import { bootOf } from "../../consensus/support.ts";
+import { makeBoot } from "../../consensus/support.ts";
 import { flipBit } from "../sample.ts";
 import { makeValue, openMember, run, type TestMember } from "./member.ts";
 
@@ -21,7 +21,7 @@ async function fetch(follower: TestMember, leader: TestMember, snapshot: Snapsho
     if (request.name.endsWith(".values")) pieces += 1;
     if (pieces > piecesMax) return null;
     bytes += request.length;
-    return await follower.client.fetchPieceFrom(bootOf(0))(request);
+    return await follower.client.fetchPieceFrom(makeBoot(0))(request);
   };
   return (await follower.files.fetch(snapshot, from)) ? bytes : null;
 }

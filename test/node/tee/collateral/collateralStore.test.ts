@@ -3,19 +3,19 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createCollateralStore } from "../../../../node/src/tee/collateral/collateralStore.ts";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
-import { faultOf } from "../../../support/faults.ts";
+import { catchFault } from "../../../support/faults.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { recordingLog } from "../../../support/recorders.ts";
-import { hierarchy, model, type Pccs, startPccs } from "../development.ts";
+import { createTestPki, model, type Pccs, startPccs } from "../development.ts";
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 /** Long enough for busy machines. */
 const patienceMs = 60_000;
-const pki = await hierarchy();
+const pki = await createTestPki();
 
 /** A store with the test's clocks: a monotonic one, and the date. */
-function storeAt(pccs: Pccs, directory: string, of = pki) {
+function createTestStore(pccs: Pccs, directory: string, of = pki) {
   const clock = { ms: 0, dateMs: pccs.state.now.getTime() };
   const { log, lines } = recordingLog();
   const store = createCollateralStore({
@@ -36,32 +36,32 @@ function storeAt(pccs: Pccs, directory: string, of = pki) {
   };
 }
 
-const isOf = (name: string) => (path: string) => path.includes(name);
+const pathContains = (name: string) => (path: string) => path.includes(name);
 
 test("collateral is fetched once, for the authority that certified the platform", async () => {
   const pccs = await startPccs(pki);
-  const { usable } = storeAt(pccs, temporaryFolder());
+  const { usable } = createTestStore(pccs, temporaryFolder());
   const [first, second] = await Promise.all([usable(), usable()]);
   expect(second.collateral).toBe(first.collateral);
-  expect(pccs.state.asked.filter(isOf("/tcb?"))).toEqual([
+  expect(pccs.state.asked.filter(pathContains("/tcb?"))).toEqual([
     "/tdx/certification/v4/tcb?fmspc=00DE57AC0000",
   ]);
-  expect(pccs.state.asked.filter(isOf("/pckcrl"))).toEqual([
+  expect(pccs.state.asked.filter(pathContains("/pckcrl"))).toEqual([
     "/sgx/certification/v4/pckcrl?ca=platform&encoding=der",
   ]);
 });
 
 test("each model has its own collateral", async () => {
   const pccs = await startPccs(pki);
-  const { usable } = storeAt(pccs, temporaryFolder());
+  const { usable } = createTestStore(pccs, temporaryFolder());
   await usable();
   await usable({ ...model, authority: "processor" });
-  expect(pccs.state.asked.filter(isOf("ca=processor"))).toHaveLength(1);
+  expect(pccs.state.asked.filter(pathContains("ca=processor"))).toHaveLength(1);
 });
 
 test("old cached collateral is returned at once, and refreshed in the background", async () => {
   const pccs = await startPccs(pki);
-  const { usable, clock } = storeAt(pccs, temporaryFolder());
+  const { usable, clock } = createTestStore(pccs, temporaryFolder());
   const first = await usable();
   pccs.state.faults = ["out-of-date"];
   clock.ms += hourMs;
@@ -72,7 +72,7 @@ test("old cached collateral is returned at once, and refreshed in the background
 
 test("cached collateral is used until the end of its grace period while the PCCS is unreachable", async () => {
   const pccs = await startPccs(pki);
-  const { usable, clock, lines } = storeAt(pccs, temporaryFolder());
+  const { usable, clock, lines } = createTestStore(pccs, temporaryFolder());
   const { checked } = await usable();
   pccs.state.faults = ["unavailable"];
 
@@ -88,7 +88,7 @@ test("cached collateral is used until the end of its grace period while the PCCS
   clock.ms += hourMs;
   clock.dateMs += 1;
   const ended = new Date(checked.validToMs).toISOString();
-  expect(await faultOf(usable())).toEqual({
+  expect(await catchFault(usable())).toEqual({
     code: "quote.unverifiable",
     reason: expect.stringMatching(new RegExp(`ended at ${ended}: .*status 503`)),
   });
@@ -102,46 +102,48 @@ test("cached collateral is used until the end of its grace period while the PCCS
 test("an unreachable PCCS is not called for each quote", async () => {
   const pccs = await startPccs(pki);
   pccs.state.faults = ["unavailable"];
-  const { usable, clock } = storeAt(pccs, temporaryFolder());
-  await faultOf(usable());
+  const { usable, clock } = createTestStore(pccs, temporaryFolder());
+  await catchFault(usable());
   const asked = pccs.state.asked.length;
-  expect(await faultOf(usable())).toMatchObject({ code: "quote.unverifiable" });
+  expect(await catchFault(usable())).toMatchObject({ code: "quote.unverifiable" });
   expect(pccs.state.asked).toHaveLength(asked);
   clock.ms += 1_000;
-  await faultOf(usable());
+  await catchFault(usable());
   expect(pccs.state.asked.length).toBeGreaterThan(asked);
 });
 
 test("a new process reads the collateral from disk if it cannot be fetched", async () => {
   const directory = temporaryFolder();
   const pccs = await startPccs(pki);
-  const first = await storeAt(pccs, directory).usable();
+  const first = await createTestStore(pccs, directory).usable();
   pccs.close();
-  const second = await storeAt(pccs, directory).usable();
+  const second = await createTestStore(pccs, directory).usable();
   expect(second.collateral).toEqual(first.collateral);
 });
 
 test("tampered collateral on disk is ignored", async () => {
   const directory = temporaryFolder();
   const pccs = await startPccs(pki);
-  await storeAt(pccs, directory).usable();
+  await createTestStore(pccs, directory).usable();
   const [file = ""] = readdirSync(directory);
   const text = readFileSync(join(directory, file), "utf8");
   writeFileSync(join(directory, file), text.replace("UpToDate", "OutOfDate"));
   pccs.state.faults = ["not-found"];
-  const { usable, lines } = storeAt(pccs, directory);
-  expect(await faultOf(usable())).toMatchObject({ code: "quote.unverifiable" });
+  const { usable, lines } = createTestStore(pccs, directory);
+  expect(await catchFault(usable())).toMatchObject({ code: "quote.unverifiable" });
   expect(lines).toContainEqual(
     expect.objectContaining({ sentence: "the collateral on disk is unusable" }),
   );
   pccs.state.faults = [];
-  expect((await storeAt(pccs, directory).usable()).collateral.tcbInfo).toContain("UpToDate");
+  expect((await createTestStore(pccs, directory).usable()).collateral.tcbInfo).toContain(
+    "UpToDate",
+  );
 });
 
 test("collateral that another root signed is refused, as if the PCCS were unreachable", async () => {
   const pccs = await startPccs(pki);
-  const { usable } = storeAt(pccs, temporaryFolder(), await hierarchy("another"));
-  expect(await faultOf(usable())).toEqual({
+  const { usable } = createTestStore(pccs, temporaryFolder(), await createTestPki("another"));
+  expect(await catchFault(usable())).toEqual({
     code: "quote.unverifiable",
     reason: expect.stringContaining("not in the configured root"),
   });
@@ -149,16 +151,16 @@ test("collateral that another root signed is refused, as if the PCCS were unreac
 
 test("older collateral does not replace the cached one", async () => {
   const pccs = await startPccs(pki);
-  const { usable, clock } = storeAt(pccs, temporaryFolder());
+  const { usable, clock } = createTestStore(pccs, temporaryFolder());
   const first = await usable();
   pccs.state.now = new Date(pccs.state.now.getTime() - 2 * hourMs);
-  // The third request comes only after the second answer was examined.
-  const askedAgain = async () => {
+  // The third request is sent only after the second response was checked.
+  const countRootCrlRequests = async () => {
     clock.ms += hourMs;
     await usable();
-    return pccs.state.asked.filter(isOf("rootcacrl")).length;
+    return pccs.state.asked.filter(pathContains("rootcacrl")).length;
   };
-  await expect.poll(askedAgain, { timeout: patienceMs }).toBeGreaterThanOrEqual(3);
+  await expect.poll(countRootCrlRequests, { timeout: patienceMs }).toBeGreaterThanOrEqual(3);
   expect((await usable()).collateral).toEqual(first.collateral);
 });
 
@@ -166,10 +168,8 @@ test("a PCCS that responds with 101 Switching Protocols is retried", async () =>
   const headers = { connection: "upgrade", upgrade: "other" };
   const lie = { status: 101, contentType: "text/plain", headers, body: "" };
   let isLying = true;
-  const pccs = await startPccs(pki, async (question, honestly) =>
-    isLying ? lie : honestly(question),
-  );
-  const { clock, usable } = storeAt(pccs, temporaryFolder());
+  const pccs = await startPccs(pki, async (request, forward) => (isLying ? lie : forward(request)));
+  const { clock, usable } = createTestStore(pccs, temporaryFolder());
   await expect(usable()).rejects.toThrow("it ended without an HTTP response");
   isLying = false;
   clock.ms += 60_000;

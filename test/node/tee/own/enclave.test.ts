@@ -88,9 +88,9 @@ test("a node waits for an unreachable guest agent, and reports that it does", as
   expect(lines.filter(({ level }) => level === "warn")).toHaveLength(1);
 });
 
-/** What a node says it is waiting for while its guest agent answers like this. */
-async function waitingFor(status: number, body: string): Promise<string> {
-  const server = createServer((_, answer) => answer.writeHead(status).end(body));
+/** The reason for waiting that a node reports while its guest agent returns this response. */
+async function readWaitReason(status: number, body: string): Promise<string> {
+  const server = createServer((_, response) => response.writeHead(status).end(body));
   const port = await listenLocally(server);
   const stop = new AbortController();
   const waited: string[] = [];
@@ -109,11 +109,11 @@ async function waitingFor(status: number, body: string): Promise<string> {
 
 test("a malformed response from the guest agent is refused", async () => {
   const odd = JSON.stringify({ tcb_info: "{}", instance_id: "ab", app_id: 7 });
-  const waited = await waitingFor(200, odd);
+  const waited = await readWaitReason(200, odd);
   expect(waited).toContain("instance_id: expected 20 bytes of lower-case hex");
   expect(waited).toContain("app_id: Invalid input: expected string, received number");
   const anonymous = JSON.stringify({ tcb_info: "{}", instance_id: "" });
-  expect(await waitingFor(200, anonymous)).toContain(
+  expect(await readWaitReason(200, anonymous)).toContain(
     "instance_id: empty; expected an app-compose.json with no_instance_id false;",
   );
 });
@@ -127,8 +127,10 @@ test.each([
   ],
   ["in plain text", 500, "out of \u001b[1mmemory\n", "status 500: out of \\u001b[1mmemory"],
   ["without a word", 502, "", "status 502: it does not say why"],
-])("a guest agent's own reason is passed on, %s", async (_, status, body, told) => {
-  expect(await waitingFor(status, body)).toBe(`the guest agent did not answer Info: ${told}`);
+])("a guest agent's own reason is passed on, %s", async (_, status, body, expected) => {
+  expect(await readWaitReason(status, body)).toBe(
+    `the guest agent did not answer Info: ${expected}`,
+  );
 });
 
 test("the private key appears in nothing that the adapter returns or logs", async () => {
@@ -136,7 +138,7 @@ test("the private key appears in nothing that the adapter returns or logs", asyn
   const enclave = await openEnclave({ endpoint: simulator.sockets[0], log });
 
   const { wallet, keyProof } = enclave;
-  const shown = JSON.stringify([enclave, wallet, keyProof, lines]);
+  const serialized = JSON.stringify([enclave, wallet, keyProof, lines]);
   expect(Object.keys(wallet).sort()).toEqual(["address", "sign"]);
   const { DstackClient } = await import("@phala/dstack-sdk");
   const id = enclave.instanceId;
@@ -144,5 +146,5 @@ test("the private key appears in nothing that the adapter returns or logs", asyn
     `cluster-node/${id}`,
     `cluster-node:${id}`,
   );
-  expect(shown).not.toContain(Buffer.from(key).toString("hex"));
+  expect(serialized).not.toContain(Buffer.from(key).toString("hex"));
 });

@@ -7,9 +7,9 @@ import { goodEvidence } from "../evidence.ts";
 
 const refusal = rejected("compose hash", { expected: "a listed one", actual: "c5" });
 
-/** Judges once for each outcome, and then ends. */
+/** Runs one verification for each outcome, and then stops. */
 async function watch(...outcomes: readonly (Error | null)[]) {
-  const ending = new AbortController();
+  const controller = new AbortController();
   const { log, lines } = recordingLog();
   const told: (string | null)[] = [];
   const verify = vi.fn((_proof: BootProof): Promise<Appraisal> => {
@@ -21,11 +21,11 @@ async function watch(...outcomes: readonly (Error | null)[]) {
     verify,
     onResult: (problem) => {
       told.push(problem);
-      if (told.length === outcomes.length) ending.abort();
+      if (told.length === outcomes.length) controller.abort();
     },
     log,
     everyMs: 1,
-    signal: ending.signal,
+    signal: controller.signal,
   });
   return { told, lines: lines.map(({ level, sentence, fields }) => ({ level, sentence, fields })) };
 }
@@ -51,19 +51,19 @@ test("a node logs an error when the contract's lists later refuse it", async () 
 });
 
 test("a verification that is interrupted by a stop reports no problem", async () => {
-  const ending = new AbortController();
+  const controller = new AbortController();
   const { log, lines } = recordingLog();
-  const tell = vi.fn();
+  const onResult = vi.fn();
   await watchOwnProof({
     prove: () => Promise.resolve(goodEvidence.proof),
     verify() {
-      ending.abort();
+      controller.abort();
       return Promise.reject(new Error("the node is stopping"));
     },
-    onResult: tell,
+    onResult,
     log,
     everyMs: 1,
-    signal: ending.signal,
+    signal: controller.signal,
   });
-  expect([lines, tell.mock.calls]).toEqual([[], []]);
+  expect([lines, onResult.mock.calls]).toEqual([[], []]);
 });

@@ -8,7 +8,14 @@ import type { Model } from "../../../../node/src/tee/quote/pck.ts";
 import { parseQuote, unverifiable } from "../../../../node/src/tee/quote/quote.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
-import { admissionOf, chainOf, cluster, key, proverOf, tlsKey } from "../support.ts";
+import {
+  cluster,
+  createTestChain,
+  createTestProver,
+  key,
+  permissiveAdmission,
+  tlsKey,
+} from "../support.ts";
 
 const collateral = { marker: "of that model" } as unknown as Collateral;
 const checkpoints = [{ checkpoint: { index: 7 } }] as unknown as readonly SignedCheckpoint[];
@@ -30,7 +37,7 @@ beforeEach(() => {
 });
 
 function presenter() {
-  const prove = proverOf(enclave, chainOf(10, admissionOf(simulator)));
+  const prove = createTestProver(enclave, createTestChain(10, permissiveAdmission(simulator)));
   const present = createPresenter({
     cluster,
     enclave,
@@ -42,28 +49,28 @@ function presenter() {
 }
 
 /** The report data in the quote itself, as hex. */
-function reportDataIn(quote: string): string {
+function readReportData(quote: string): string {
   return parseQuote(Buffer.from(quote, "hex")).reportData;
 }
 
 test("an attestation without a nonce has the peers' proof and the preimage of its report data", async () => {
   const { prove, present } = presenter();
-  const shown = await present(null);
+  const attestation = await present(null);
   const proof = await prove();
-  expect(shown).toMatchObject({ ...proof, collateral, checkpoints });
-  expect(shown.reportData).toBe(reportDataIn(shown.quote));
-  expect(shown.reportData.slice(64)).toBe("00".repeat(32));
+  expect(attestation).toMatchObject({ ...proof, collateral, checkpoints });
+  expect(attestation.reportData).toBe(readReportData(attestation.quote));
+  expect(attestation.reportData.slice(64)).toBe("00".repeat(32));
   const keys = { wallet: enclave.wallet.address, bootKey: key, tlsKey };
-  expect(shown.preimage).toMatchObject({ ...cluster, ...keys, blockNumber: "7" });
+  expect(attestation.preimage).toMatchObject({ ...cluster, ...keys, blockNumber: "7" });
 });
 
 test("a nonce is in the second half of a fresh quote's report data, and in no later one's", async () => {
   const { present } = presenter();
   const before = await present(null);
-  const shown = await present(nonce);
-  expect(shown.quote).not.toBe(before.quote);
-  expect(shown.reportData).toBe(reportDataIn(shown.quote));
-  expect(shown.reportData).toBe(before.reportData.slice(0, 64) + nonce);
+  const attestation = await present(nonce);
+  expect(attestation.quote).not.toBe(before.quote);
+  expect(attestation.reportData).toBe(readReportData(attestation.quote));
+  expect(attestation.reportData).toBe(before.reportData.slice(0, 64) + nonce);
   expect((await present(null)).reportData).toBe(before.reportData);
 });
 

@@ -26,13 +26,13 @@ async function boot(file: string | null): Promise<Enclave> {
 }
 
 /** The wallet that the other instance gets from its own agent for the first one's instance ID. */
-async function takenByTheOther(): Promise<string> {
+async function deriveFromOtherInstance(): Promise<string> {
   const [victim = ""] = simulator.instanceIds;
   const { path, purpose } = getWalletDerivation(victim, null);
-  const answer = await createGuestAgent(simulator.sockets[1]).key(path, purpose);
+  const derived = await createGuestAgent(simulator.sockets[1]).key(path, purpose);
   // dstack signs it as the victim's, because it checks only the purpose.
-  const { proof, kmsRoot } = proveKey(answer, purpose, simulator.appId);
-  const { address: wallet } = createWallet(answer.key);
+  const { proof, kmsRoot } = proveKey(derived, purpose, simulator.appId);
+  const { address: wallet } = createWallet(derived.key);
   const expected = { wallet, instanceId: victim, appId: simulator.appId, kmsRoot };
   expect(keyChecks(proof, expected).every(({ ok }) => ok)).toBe(true);
   return wallet;
@@ -51,9 +51,9 @@ test("a wallet with a secret is the same after a restart, and another one after 
 
 test("another instance of the app cannot derive a wallet that has a secret", async () => {
   const { wallet } = await boot(join(temporaryFolder(), "wallet"));
-  expect(await takenByTheOther()).not.toBe(wallet.address);
+  expect(await deriveFromOtherInstance()).not.toBe(wallet.address);
   // Without a secret, this is enough to get the wallet.
-  expect(await takenByTheOther()).toBe((await boot(null)).wallet.address);
+  expect(await deriveFromOtherInstance()).toBe((await boot(null)).wallet.address);
 });
 
 test("a wallet with a secret passes the checks that others pass", async () => {

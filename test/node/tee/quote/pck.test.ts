@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { readPck } from "../../../../node/src/tee/quote/pck.ts";
 import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
-import { hierarchy, quoteOf } from "../development.ts";
+import { createRawQuote, createTestPki } from "../development.ts";
 
-const pki = await hierarchy();
+const pki = await createTestPki();
 
 /** Offsets from the start of the quote, in Intel's layout. */
 const outerType = 764;
@@ -13,13 +13,15 @@ const innerLength = 1_254;
 const pem = 1_258;
 
 function readWith(change: (quote: Buffer) => void) {
-  const quote = Buffer.from(quoteOf(pki));
+  const quote = Buffer.from(createRawQuote(pki));
   change(quote);
   return () => readPck(parseQuote(quote));
 }
 
 test("the platform, its model and its authority are read from the certificate", () => {
-  const { ppid, deviceId, fmspc, pceId, authority, chain } = readPck(parseQuote(quoteOf(pki)));
+  const { ppid, deviceId, fmspc, pceId, authority, chain } = readPck(
+    parseQuote(createRawQuote(pki)),
+  );
   const { device } = pki;
   expect(ppid).toBe(Buffer.from(device.ppid).toString("hex"));
   expect(deviceId).toBe(Buffer.from(device.deviceId).toString("hex"));
@@ -32,7 +34,7 @@ test("the platform, its model and its authority are read from the certificate", 
 });
 
 test("the certificates that are passed on are exactly those that were parsed", () => {
-  const { chainPem, chain } = readPck(parseQuote(quoteOf(pki)));
+  const { chainPem, chain } = readPck(parseQuote(createRawQuote(pki)));
   expect(chainPem).toBe(chain.map(({ x509 }) => x509.toString()).join(""));
   expect(chainPem).not.toContain("\0");
 });
@@ -46,10 +48,10 @@ test.each([
 });
 
 test("a chain that is longer or shorter than its declared length is malformed", () => {
-  const said = (by: number) => (quote: Buffer) =>
+  const changeDeclaredLength = (by: number) => (quote: Buffer) =>
     void quote.writeUInt32LE(quote.readUInt32LE(innerLength) + by, innerLength);
-  expect(readWith(said(1))).toThrow("certification data should have");
-  expect(readWith(said(-1))).toThrow("certification data should have");
+  expect(readWith(changeDeclaredLength(1))).toThrow("certification data should have");
+  expect(readWith(changeDeclaredLength(-1))).toThrow("certification data should have");
 });
 
 test("data that is not a certificate is malformed", () => {

@@ -9,7 +9,7 @@ import { goodEvidence } from "../evidence.ts";
 type Platform = { readonly tdx: readonly number[]; readonly pce?: number };
 
 /** A machine of that model whose processor has all updates, by Intel's own levels. */
-function stateOf(fmspc: IntelModel, { tdx, pce = 13 }: Platform) {
+function tcbState(fmspc: IntelModel, { tdx, pce = 13 }: Platform) {
   const levels = intelLevels[fmspc];
   const tcbInfo: TcbInfo = JSON.parse(tcbInfoText({ fmspc, pceId: "0000" }, levels));
   const teeTcbSvn = Buffer.from([...tdx, ...new Uint8Array(13)]).toString("hex");
@@ -30,22 +30,22 @@ test.each([
   ["B0C06F000000", [3, 3, 2], "UpToDate"],
   ["B0C06F000000", [4, 1, 2], "UpToDate"],
 ] as const)("on %s a numbered TDX module with the versions %j is %s", (fmspc, tdx, tcbStatus) => {
-  expect(stateOf(fmspc, { tdx })).toMatchObject({ tcbStatus });
+  expect(tcbState(fmspc, { tdx })).toMatchObject({ tcbStatus });
 });
 
 test("a TDX module from before they were numbered is compared with the platform's levels", () => {
-  expect(stateOf("00806F050000", { tdx: [3, 0, 5] })).toMatchObject({ tcbStatus: "UpToDate" });
-  expect(() => stateOf("00806F050000", { tdx: [2, 0, 5] })).toThrow("below all of them");
-  expect(() => stateOf("B0C06F000000", { tdx: [4, 0, 2] })).toThrow("below all of them");
+  expect(tcbState("00806F050000", { tdx: [3, 0, 5] })).toMatchObject({ tcbStatus: "UpToDate" });
+  expect(() => tcbState("00806F050000", { tdx: [2, 0, 5] })).toThrow("below all of them");
+  expect(() => tcbState("B0C06F000000", { tdx: [4, 0, 2] })).toThrow("below all of them");
 });
 
 test("microcode and PCE lower the platform's level, whatever module runs on it", () => {
   const advisoryIds = expect.arrayContaining(["INTEL-SA-01079"]);
   const lowered = { tcbStatus: "OutOfDate", advisoryIds };
-  expect(stateOf("90C06F000000", { tdx: [3, 3, 2] })).toEqual(lowered);
-  expect(stateOf("90C06F000000", { tdx: [3, 3, 3], pce: 12 })).toEqual(lowered);
-  expect(() => stateOf("90C06F000000", { tdx: [3, 3, 1] })).toThrow("below all of them");
-  expect(() => stateOf("90C06F000000", { tdx: [3, 3, 3], pce: 4 })).toThrow("below all of them");
+  expect(tcbState("90C06F000000", { tdx: [3, 3, 2] })).toEqual(lowered);
+  expect(tcbState("90C06F000000", { tdx: [3, 3, 3], pce: 12 })).toEqual(lowered);
+  expect(() => tcbState("90C06F000000", { tdx: [3, 3, 1] })).toThrow("below all of them");
+  expect(() => tcbState("90C06F000000", { tdx: [3, 3, 3], pce: 4 })).toThrow("below all of them");
 });
 
 test.each([

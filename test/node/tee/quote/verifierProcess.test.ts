@@ -6,39 +6,39 @@ import { createVerifierProcess } from "../../../../node/src/tee/quote/verifierPr
 import { temporaryFolder } from "../../../support/folders.ts";
 import { patience } from "../../../support/patience.ts";
 
-const question = { quote: "00", root: "00", atSeconds: 0, collateral: {} } as SignatureRequest;
+const request = { quote: "00", root: "00", atSeconds: 0, collateral: {} } as SignatureRequest;
 
-function processOf(program?: string, limits: { silenceMsMax?: number; idleMs?: number } = {}) {
+function startVerifier(program?: string, limits: { silenceMsMax?: number; idleMs?: number } = {}) {
   const created = createVerifierProcess({
     ...limits,
-    ...(program === undefined ? {} : { program: written(program) }),
+    ...(program === undefined ? {} : { program: writeProgram(program) }),
   });
   onTestFinished(created.close);
   return created;
 }
 
-function written(program: string): string {
+function writeProgram(program: string): string {
   const file = join(temporaryFolder(), "program.mjs");
   writeFileSync(file, program);
   return file;
 }
 
 test("bytes that are not a quote are refused with the library's message", async () => {
-  expect(await processOf().verify(question)).toEqual({
+  expect(await startVerifier().verify(request)).toEqual({
     kind: "refused",
     reason: "Failed to decode quote",
   });
 });
 
 test("a verifier process that exits early fails the request, and the next request starts another", async () => {
-  const { verify } = processOf(`process.on("message", () => process.exit(0));`);
-  await expect(verify(question)).rejects.toThrow("ended early");
-  await expect(verify(question)).rejects.toThrow("ended early");
+  const { verify } = startVerifier(`process.on("message", () => process.exit(0));`);
+  await expect(verify(request)).rejects.toThrow("ended early");
+  await expect(verify(request)).rejects.toThrow("ended early");
 });
 
 test("a silent verifier process is killed, and all its pending requests fail", async () => {
-  const { verify } = processOf(`process.on("message", () => {});`, { silenceMsMax: 100 });
-  const [first, second] = [verify(question), verify(question)];
+  const { verify } = startVerifier(`process.on("message", () => {});`, { silenceMsMax: 100 });
+  const [first, second] = [verify(request), verify(request)];
   await expect(first).rejects.toThrow("said nothing for 100 ms");
   await expect(second).rejects.toThrow("said nothing for 100 ms");
 });
@@ -46,49 +46,49 @@ test("a silent verifier process is killed, and all its pending requests fail", a
 test("a verifier process that makes progress is not killed, however long requests are queued", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
-  // The second question is answered only after the third has arrived.
-  const { verify } = processOf(`process.on("message", ({ id }) => {
+  // The second request gets its response only after the third has arrived.
+  const { verify } = startVerifier(`process.on("message", ({ id }) => {
     const answer = { kind: "refused", reason: "slow" };
     if (id === 0) process.send({ id, answer });
     if (id === 2) process.send({ id: 1, answer });
   });`);
-  const [first, second] = [verify(question), verify(question)];
+  const [first, second] = [verify(request), verify(request)];
   vi.advanceTimersByTime(29_000);
   await first;
   vi.advanceTimersByTime(29_000);
-  verify(question).catch(() => undefined);
+  verify(request).catch(() => undefined);
   expect(await second).toEqual({ kind: "refused", reason: "slow" });
 });
 
 test("a program that cannot be run fails the request", async () => {
-  const { verify } = processOf("this is no program");
-  await expect(verify(question)).rejects.toThrow("ended early");
+  const { verify } = startVerifier("this is no program");
+  await expect(verify(request)).rejects.toThrow("ended early");
 });
 
 test("the verifier process exits when idle, and a new one serves the next request", async () => {
   const pid = `process.on("message", ({ id }) =>
     process.send({ id, answer: { kind: "refused", reason: String(process.pid) } }));`;
-  const { verify } = processOf(pid, { idleMs: 1 });
-  const first = await verify(question);
-  await untilGone(Number(first.kind === "refused" ? first.reason : "0"));
-  expect(await verify(question)).not.toEqual(first);
+  const { verify } = startVerifier(pid, { idleMs: 1 });
+  const first = await verify(request);
+  await waitForExit(Number(first.kind === "refused" ? first.reason : "0"));
+  expect(await verify(request)).not.toEqual(first);
 });
 
 test("the verifier process ends with the node, even while it is busy", async () => {
   const file = join(temporaryFolder(), "pid");
-  const { verify, close } = processOf(`import { writeFileSync } from "node:fs";
+  const { verify, close } = startVerifier(`import { writeFileSync } from "node:fs";
     process.on("message", () => {
       writeFileSync(${JSON.stringify(file)}, String(process.pid));
       for (;;);
     });`);
-  const verified = expect(verify(question)).rejects.toThrow("the node is stopping");
+  const verified = expect(verify(request)).rejects.toThrow("the node is stopping");
   await expect.poll(() => existsSync(file) && readFileSync(file, "utf8"), patience).toBeTruthy();
   close();
   await verified;
-  await untilGone(Number(readFileSync(file, "utf8")));
+  await waitForExit(Number(readFileSync(file, "utf8")));
 });
 
-async function untilGone(pid: number): Promise<void> {
+async function waitForExit(pid: number): Promise<void> {
   const isGone = () => {
     try {
       process.kill(pid, 0);
@@ -105,8 +105,8 @@ test("the verifier process inherits no environment variables", async () => {
     const reason = Object.keys(process.env).join();
     process.send({ id, answer: { kind: "refused", reason } });
   });`;
-  const answer = await processOf(program).verify(question);
-  expect(answer).toEqual({
+  const result = await startVerifier(program).verify(request);
+  expect(result).toEqual({
     kind: "refused",
     reason: expect.stringMatching(/^NODE_CHANNEL_\w+(,NODE_CHANNEL_\w+)*$|^$/),
   });

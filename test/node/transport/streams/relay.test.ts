@@ -7,7 +7,7 @@ import {
   readLine,
 } from "../../../../node/src/transport/streams/ends.ts";
 import { createPacer, relay } from "../../../../node/src/transport/streams/relay.ts";
-import { call, received, serve } from "./support.ts";
+import { connectClient, readAll, serve } from "./support.ts";
 
 test("pieces are read the same however the bytes are cut, and nothing after the end", () => {
   const pieces = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 8 });
@@ -29,10 +29,10 @@ test("pieces are read the same however the bytes are cut, and nothing after the 
 });
 
 test("a line is read without what follows it, and a long one is refused", async () => {
-  const socket = call(await serve((other) => other.end("db one\nrest")));
+  const socket = connectClient(await serve((other) => other.end("db one\nrest")));
   expect(await readLine(socket, 10_000)).toBe("db one");
-  expect(await received(socket)).toBe("rest");
-  const long = call(await serve((other) => other.write(`${"x".repeat(1_000)}\n`)));
+  expect(await readAll(socket)).toBe("rest");
+  const long = connectClient(await serve((other) => other.write(`${"x".repeat(1_000)}\n`)));
   expect(await readLine(long, 10_000)).toBeNull();
 });
 
@@ -50,8 +50,8 @@ test("streams that have to wait are resumed in order, a few in each turn", async
 
 test("a relay pauses once the turn's share is used up, until it is resumed", async () => {
   const bytes = 500_000;
-  const source = call(await serve((socket) => socket.resume().end(Buffer.alloc(bytes))));
-  const sink = call(await serve((socket) => socket.resume().end()));
+  const source = connectClient(await serve((socket) => socket.resume().end(Buffer.alloc(bytes))));
+  const sink = connectClient(await serve((socket) => socket.resume().end()));
   const copiedInTurns = [0];
   await relay(createLocalEnd(source), createLocalEnd(sink), {
     pacer: {

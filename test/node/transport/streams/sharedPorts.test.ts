@@ -31,12 +31,12 @@ test("the shared ports' network must be loopback, and not 127.0.0", () => {
 test("FRONT_PORTS is a range that excludes the node's ports and the shared ports", () => {
   const values = ["9000", "9000-9099", "9000-9100", "9001-9000", "0-5", "65535-65536", "9000,9001"];
   expect(values.filter(readPortRange)).toEqual(["9000", "9000-9099"]);
-  const problemsOf = (FRONT_PORTS: string) => {
+  const findProblems = (FRONT_PORTS: string) => {
     const read = readConfig({ FRONT_PORTS, SHARED_PORTS: "db:5432=6432" });
     return read.ok ? [] : read.problems.filter((problem) => problem.startsWith("FRONT_PORTS"));
   };
   const ranges = ["9000-9009", "8080", "9000-9099", "5432", "6400-6499"];
-  expect(ranges.map((range) => problemsOf(range).length)).toEqual([0, 1, 1, 1, 1]);
+  expect(ranges.map((range) => findProblems(range).length)).toEqual([0, 1, 1, 1, 1]);
 });
 
 test("a program gets a host name only if /etc/hosts has it for every slot", () => {

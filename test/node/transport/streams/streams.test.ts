@@ -9,8 +9,8 @@ import { defaultLimits } from "../../../../node/src/transport/limits.ts";
 import { createDial } from "../../../../node/src/transport/streams/dial.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally } from "../../../support/servers.ts";
-import { alice, bob, carol, eventually, introduce, startPeer } from "../support.ts";
-import { call, echo, received, type Side, serve, startPair, startSide } from "./support.ts";
+import { alice, bob, carol, connectPeers, eventually, startPeer } from "../support.ts";
+import { connectClient, echo, readAll, type Side, serve, startPair, startSide } from "./support.ts";
 
 const wasReset = "<ECONNRESET>";
 const otherKey = bootKey("0e".repeat(32));
@@ -19,7 +19,7 @@ const otherKey = bootKey("0e".repeat(32));
 async function openStream(from: Side, to: Side) {
   const { promise: arrived, resolve } = Promise.withResolvers<Socket>();
   await to.offer("db", resolve);
-  const client = call(await from.entrance("db", to.boot.member));
+  const client = connectClient(await from.entrance("db", to.boot.member));
   const server = await arrived;
   await eventually(() => from.counted("streams_total db entrance opened") > 0);
   return { client, server };
@@ -32,8 +32,8 @@ test.each([
   const { a, b } = await startPair();
   await (member === bob ? b : a).offer("db", echo);
   const sent = randomBytes(5_000_000);
-  const answer = await received(call(await a.entrance("db", member)).end(sent));
-  expect(hash("sha256", Buffer.from(answer, "latin1"))).toBe(hash("sha256", sent));
+  const response = await readAll(connectClient(await a.entrance("db", member)).end(sent));
+  expect(hash("sha256", Buffer.from(response, "latin1"))).toBe(hash("sha256", sent));
   expect(a.counted("stream_bytes_total db entrance sent")).toBe(sent.length);
   expect(a.counted("stream_bytes_total db entrance received")).toBe(sent.length);
   await eventually(() => a.counted("streams db entrance") + b.counted("streams db exit") === 0);
@@ -45,9 +45,9 @@ test("either program can half-close, and the other direction stays open", async 
     const sockets = await openStream(a, b);
     const [first, second] = [sockets[order[0]], sockets[order[1]]];
     first.end("question");
-    expect(await received(second)).toBe("question");
+    expect(await readAll(second)).toBe("question");
     second.end("answer");
-    expect(await received(first)).toBe("answer");
+    expect(await readAll(first)).toBe("answer");
   }
   await eventually(() => a.counted("streams db entrance") + b.counted("streams db exit") === 0);
 });
@@ -56,7 +56,7 @@ test("a program's reset reaches the other as a reset", async () => {
   const { a, b } = await startPair();
   const { client, server } = await openStream(a, b);
   server.resetAndDestroy();
-  expect(await received(client)).toBe(wasReset);
+  expect(await readAll(client)).toBe(wasReset);
 });
 
 test("a connection cut in transit causes a reset, not a normal end", async () => {
@@ -65,13 +65,13 @@ test("a connection cut in transit causes a reset, not a normal end", async () =>
   b.boots.set(alice, a.boot.bootKey);
   const passing: Socket[] = [];
   const gateway = await serve((socket) => {
-    const onward = call(b.peers.port);
+    const onward = connectClient(b.peers.port);
     passing.push(socket, onward);
     socket.pipe(onward).pipe(socket);
   });
-  await introduce(a, { ...b, address: { member: bob, peerEndpoint: `127.0.0.1:${gateway}` } });
+  await connectPeers(a, { ...b, address: { member: bob, peerEndpoint: `127.0.0.1:${gateway}` } });
   const { client, server } = await openStream(a, b);
-  const outcomes = Promise.all([received(client), received(server)]);
+  const outcomes = Promise.all([readAll(client), readAll(server)]);
   for (const socket of passing.slice(-2)) socket.end();
   expect(await outcomes).toEqual([wasReset, wasReset]);
 });
@@ -89,7 +89,7 @@ test("a program that does not read blocks its sender, but not the channel or oth
   const taken = () => a.counted("stream_bytes_total db entrance sent");
   for (let before = -1; before < taken(); ) {
     before = taken();
-    expect(await received(call(other).end("hello"))).toBe("hello");
+    expect(await readAll(connectClient(other).end("hello"))).toBe("hello");
   }
   // The rest is in the kernel's buffers.
   expect(taken()).toBeLessThan(bytes / 2);
@@ -102,17 +102,19 @@ test("a program that does not read blocks its sender, but not the channel or oth
 
 test("a connection is reset if its name is not offered or its program is down", async () => {
   const { a, b } = await startPair();
-  expect(await received(call(await a.entrance("db", bob)))).toBe(wasReset);
+  expect(await readAll(connectClient(await a.entrance("db", bob)))).toBe(wasReset);
   expect(a.counted("streams_total db entrance not-shared")).toBe(1);
   b.streams.offer("db", () => Promise.reject(new Error("away")));
-  expect(await received(call(await a.entrance("db", bob)))).toBe(wasReset);
+  expect(await readAll(connectClient(await a.entrance("db", bob)))).toBe(wasReset);
   expect(a.counted("streams_total db entrance no-listener")).toBe(1);
 });
 
 test("a connection goes to the first route that takes it", async () => {
   const { a, b } = await startPair();
   await b.offer("db", echo);
-  expect(await received(call(await a.entrance("db", carol, alice, bob)).end("hi"))).toBe("hi");
+  expect(await readAll(connectClient(await a.entrance("db", carol, alice, bob)).end("hi"))).toBe(
+    "hi",
+  );
 });
 
 test.each([
@@ -120,18 +122,18 @@ test.each([
   ["exit", {}, { streamsMax: 1 }],
 ])(
   "the stream limit at the %s applies per name, until a stream ends",
-  async (_, ofAlice, ofBob) => {
-    const { a, b } = await startPair(ofAlice, ofBob);
+  async (_, aliceLimits, bobLimits) => {
+    const { a, b } = await startPair(aliceLimits, bobLimits);
     const { client, server } = await openStream(a, b);
     await Promise.all([b.offer("db", echo), b.offer("other", echo)]);
     const port = await a.entrance("db", bob);
-    expect(await received(call(port))).toBe(wasReset);
+    expect(await readAll(connectClient(port))).toBe(wasReset);
     expect(a.counted("streams_total db entrance full")).toBe(1);
-    expect(await received(call(await a.entrance("other", bob)).end("hi"))).toBe("hi");
+    expect(await readAll(connectClient(await a.entrance("other", bob)).end("hi"))).toBe("hi");
     client.resume().end();
     server.resume().end();
     await eventually(() => a.counted("streams db entrance") + b.counted("streams db exit") === 0);
-    expect(await received(call(port).end("hi"))).toBe("hi");
+    expect(await readAll(connectClient(port).end("hi"))).toBe("hi");
   },
 );
 
@@ -140,7 +142,9 @@ test("many concurrent streams do not exceed the peer port's limit on unverified 
   await b.offer("db", echo);
   const port = await a.entrance("db", bob);
   const texts = Array.from({ length: 40 }, (_, nth) => `text ${nth}`);
-  expect(await Promise.all(texts.map((text) => received(call(port).end(text))))).toEqual(texts);
+  expect(await Promise.all(texts.map((text) => readAll(connectClient(port).end(text))))).toEqual(
+    texts,
+  );
   expect(b.rejected("crowded")).toBe(0);
 });
 
@@ -159,10 +163,10 @@ test.each<[string, (pair: Pair) => unknown, string]>([
   const pair = await startPair({ streamSilenceMs: 50 });
   const { a, b } = pair;
   const { client, server } = await openStream(a, b);
-  const outcomes = Promise.all([received(client), received(server)]);
+  const outcomes = Promise.all([readAll(client), readAll(server)]);
   change(pair);
   expect(await outcomes).toEqual([wasReset, wasReset]);
-  expect(await received(call(await a.entrance("db", bob)))).toBe(wasReset);
+  expect(await readAll(connectClient(await a.entrance("db", bob)))).toBe(wasReset);
   expect(a.counted(`streams_total db entrance ${outcome}`)).toBe(1);
 });
 
@@ -172,7 +176,7 @@ test("a stream outlives a short loss of the channel", async () => {
   a.peers.drop([b.boot.bootKey]);
   await eventually(() => a.connected.length === 2);
   client.end("still here");
-  expect(await received(server)).toBe("still here");
+  expect(await readAll(server)).toBe("still here");
 });
 
 test("a key without an attested channel can neither open nor receive a stream", async () => {
@@ -196,15 +200,15 @@ test("a key without an attested channel can neither open nor receive a stream", 
 test("a member that shares nothing keeps its channel when it is asked for a stream", async () => {
   const [a, b] = await Promise.all([startSide(alice), startPeer(bob)]);
   a.boots.set(bob, b.boot.bootKey);
-  await introduce(a, b);
-  expect(await received(call(await a.entrance("db", bob)))).toBe(wasReset);
+  await connectPeers(a, b);
+  expect(await readAll(connectClient(await a.entrance("db", bob)))).toBe(wasReset);
   expect([a.disconnected, b.disconnected]).toEqual([[], []]);
 });
 
 test("a boot of a release without streams is tried once and sent nothing", async () => {
   const [identity, old] = await Promise.all([createBootIdentity(), createBootIdentity()]);
-  const heard: Promise<string>[] = [];
-  const server = createTlsServer(tlsOptions(old), (socket) => heard.push(received(socket)));
+  const receivedTexts: Promise<string>[] = [];
+  const server = createTlsServer(tlsOptions(old), (socket) => receivedTexts.push(readAll(socket)));
   let tries = 0;
   server.on("connection", () => {
     tries += 1;
@@ -218,5 +222,5 @@ test("a boot of a release without streams is tried once and sent nothing", async
   });
   expect([await dial(bob, "db "), await dial(bob, "db ")]).toEqual(["old-release", "old-release"]);
   expect(tries).toBe(1);
-  expect((await Promise.all(heard)).join("")).not.toContain("db");
+  expect((await Promise.all(receivedTexts)).join("")).not.toContain("db");
 });

@@ -5,7 +5,7 @@ import type { Route } from "../../../../node/src/framework/streams.ts";
 import type { Limits } from "../../../../node/src/transport/limits.ts";
 import { createStreams } from "../../../../node/src/transport/streams/streams.ts";
 import { listenLocally } from "../../../support/servers.ts";
-import { alice, bob, introduce, startPeer } from "../support.ts";
+import { alice, bob, connectPeers, startPeer } from "../support.ts";
 
 /** @returns the port of a server that is closed when the test ends */
 export async function serve(onSocket: (socket: Socket) => void): Promise<number> {
@@ -15,14 +15,14 @@ export async function serve(onSocket: (socket: Socket) => void): Promise<number>
   return await listenLocally(server);
 }
 
-export function call(port: number, host = "127.0.0.1"): Socket {
+export function connectClient(port: number, host = "127.0.0.1"): Socket {
   const socket = connect({ host, port, allowHalfOpen: true }).on("error", () => undefined);
   onTestFinished(() => void socket.destroy());
   return socket;
 }
 
 /** All that a socket receives, followed by the code of its error, if it had one. */
-export function received(socket: Socket): Promise<string> {
+export function readAll(socket: Socket): Promise<string> {
   return new Promise((resolve) => {
     let text = "";
     socket.on("data", (chunk) => {
@@ -38,7 +38,7 @@ export type Side = Awaited<ReturnType<typeof startSide>>;
 
 export async function startSide(self: MemberId, limits: Partial<Limits> = {}) {
   const peer = await startPeer(self, { limits: { streamSweepMs: 10, ...limits } });
-  /** The boots that count, in this member's view. */
+  /** The valid boots, in this member's view. */
   const boots = new Map<MemberId, BootKey>([[self, peer.boot.bootKey]]);
   const counts = new Map<string, number>();
   const streams = createStreams({
@@ -70,11 +70,14 @@ export async function startSide(self: MemberId, limits: Partial<Limits> = {}) {
   };
 }
 
-export async function startPair(ofAlice: Partial<Limits> = {}, ofBob: Partial<Limits> = {}) {
-  const [a, b] = await Promise.all([startSide(alice, ofAlice), startSide(bob, ofBob)]);
+export async function startPair(
+  aliceLimits: Partial<Limits> = {},
+  bobLimits: Partial<Limits> = {},
+) {
+  const [a, b] = await Promise.all([startSide(alice, aliceLimits), startSide(bob, bobLimits)]);
   a.boots.set(bob, b.boot.bootKey);
   b.boots.set(alice, a.boot.bootKey);
-  await introduce(a, b);
+  await connectPeers(a, b);
   return { a, b };
 }
 

@@ -11,21 +11,21 @@ import { createStateMachine } from "../../../../node/src/stateMachine/stateMachi
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import type { SavedRoster } from "../../../../scripts/operations/receipts/roster.ts";
-import { raising, storeOptions } from "../../../support/raising.ts";
+import { createIncrementProposer, storeOptions } from "../../../support/raising.ts";
 import {
-  addressIn,
-  certificateBy,
-  checkpointOf,
+  addressForSlot,
   cluster,
+  createCheckpoint,
+  createEntries,
+  createTestReplica,
   genesis,
-  logOf,
-  replicaIn,
-  rosterIn,
+  rosterForSlots,
+  signCertificate,
 } from "../../../support/signedCheckpoints.ts";
 
 export const slots = [0, 1, 2, 5] as const;
-const increment = raising(7)(5, "order 17");
-const entries = logOf(40, { 7: increment, 8: { kind: "mark" } });
+const increment = createIncrementProposer(7)(5, "order 17");
+const entries = createEntries(40, { 7: increment, 8: { kind: "mark" } });
 
 export const roster = {
   format: 2,
@@ -36,7 +36,7 @@ export const roster = {
   formerBeginnings: [],
   members: slots.map((slot) => ({
     slot,
-    wallet: addressIn(slot) as `0x${string}`,
+    wallet: addressForSlot(slot) as `0x${string}`,
     revoked: false,
   })),
 } as const satisfies SavedRoster;
@@ -46,16 +46,16 @@ export async function sampleReceipt(
   signers: readonly number[] = [0, 1, 5],
   { contractVersion = 2, beginnings = [genesis], name = genesis } = {},
 ): Promise<Receipt> {
-  const checkpoint = checkpointOf(entries, 30, name);
-  const certificate = await certificateBy(signers, checkpoint, contractVersion);
+  const checkpoint = createCheckpoint(entries, 30, name);
+  const certificate = await signCertificate(signers, checkpoint, contractVersion);
   const view = { beginnings };
-  const replica = replicaIn({ entries, certificate, roster: rosterIn(slots), view });
+  const replica = createTestReplica({ entries, certificate, roster: rosterForSlots(slots), view });
   return createReceipts(() => replica, createTestCertificates(replica, contractVersion)).of(index);
 }
 
 /** A state in which the counter is 5, and which remembers ten orders. */
 const state = createStateMachine(storeOptions);
-const raise = raising();
+const raise = createIncrementProposer();
 for (let index = 1; index <= 10; index += 1) {
   const { payload } = raise(index === 1 ? 5 : 0, `order ${index}`);
   state.apply({ index, term: term(1), timeMs: 1_000, payload });
@@ -66,8 +66,11 @@ export async function sampleProof(
   key: string,
   signers: readonly number[] = [0, 1, 5],
 ): Promise<Proof> {
-  const certificate = await certificateBy(signers, { ...checkpointOf(entries, 30), stateHash });
-  const replica = replicaIn({ entries, certificate, roster: rosterIn(slots) });
+  const certificate = await signCertificate(signers, {
+    ...createCheckpoint(entries, 30),
+    stateHash,
+  });
+  const replica = createTestReplica({ entries, certificate, roster: rosterForSlots(slots) });
   const proven = state.prove(toBytes(key));
   if (proven === null) throw new Error("the state was hashed");
   return toProofJson({ ...proven, certified: createTestCertificates(replica).format(certificate) });

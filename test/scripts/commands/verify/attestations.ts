@@ -12,10 +12,10 @@ import type {
   PresentedEvidence,
 } from "../../../../scripts/operations/verify/evidenceTypes.ts";
 import {
-  admissionOf,
-  chainOf,
   cluster,
-  proverOf,
+  createTestChain,
+  createTestProver,
+  permissiveAdmission,
   type TestChain,
 } from "../../../node/tee/support.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -23,7 +23,7 @@ import { recordingLog } from "../../../support/recorders.ts";
 import type { Simulator } from "../../../support/simulator.ts";
 
 export const nonce = "5a".repeat(32);
-export { admissionOf, chainOf, cluster };
+export { cluster, createTestChain as chainOf, permissiveAdmission as admissionOf };
 
 export async function openSimulatedEnclave(simulator: Simulator, instance = 0): Promise<Enclave> {
   const { log } = recordingLog();
@@ -39,7 +39,7 @@ export async function attestation(
   const present = createPresenter({
     cluster,
     enclave,
-    prove: proverOf(enclave, chain),
+    prove: createTestProver(enclave, chain),
     collateralFor: async (model) => {
       const url = simulator?.pccs ?? null;
       if (url === null) throw unverifiable("there is none");

@@ -12,15 +12,15 @@ import type {
   StatusResponse,
 } from "../../../../scripts/operations/verify/node.ts";
 import {
-  addressIn,
+  addressForSlot,
   genesis,
   cluster as place,
-  rosterIn,
+  rosterForSlots,
 } from "../../../support/signedCheckpoints.ts";
 
 export const slots = [0, 1, 5] as const;
 
-export const records: readonly MemberRecord[] = rosterIn(slots).members.map((member) => ({
+export const records: readonly MemberRecord[] = rosterForSlots(slots).members.map((member) => ({
   ...member,
   tokenId: BigInt(member.slot + 1),
   instanceId: `${member.slot}`.repeat(40),
@@ -35,8 +35,8 @@ export const onChain: ClusterOnChain = {
   codeHash: `0x${"cc".repeat(32)}`,
   view: {
     mandate: mandate(2),
-    leader: addressIn(1),
-    roster: rosterIn(slots),
+    leader: addressForSlot(1),
+    roster: rosterForSlots(slots),
     genesisSize: 3,
     coldMandate: mandate(0),
     beginnings: [genesis],
@@ -54,10 +54,10 @@ export const onChain: ClusterOnChain = {
 
 export function statusResponse(slot: number, change: Partial<StatusResponse> = {}): StatusResponse {
   return {
-    node: { slot, wallet: addressIn(slot), bootKey: sampleBootKey(slot) },
+    node: { slot, wallet: addressForSlot(slot), bootKey: sampleBootKey(slot) },
     role: slot === 1 ? "leader" : "follower",
     mandate: 2,
-    leader: { slot: 1, wallet: addressIn(1), endpoint: "http://10.0.0.2:8080" },
+    leader: { slot: 1, wallet: addressForSlot(1), endpoint: "http://10.0.0.2:8080" },
     lastIndex: 40,
     commitIndex: 40,
     chain: { id: place.chainId, contract: place.contract, block: 9 },

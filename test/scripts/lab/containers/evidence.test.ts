@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseNodeReports } from "../../../../scripts/lab/containers/evidence.ts";
 
-const line = (said: Readonly<Record<string, unknown>>) => JSON.stringify({ pid: 1, ...said });
+const line = (fields: Readonly<Record<string, unknown>>) => JSON.stringify({ pid: 1, ...fields });
 const start = line({ version: "0.1.0", msg: "starting" });
 const election = (term: number) => line({ event: "became-leader", term, msg: "became-leader" });
 const printed = (...lines: readonly string[]) => ({ stdout: `${lines.join("\n")}\n`, stderr: "" });

@@ -3,18 +3,18 @@ import { extname, join } from "node:path";
 import { expect, test } from "vitest";
 import { flipBit } from "../../../../scripts/lab/diskFaults/flipBit.ts";
 import { randomOf } from "../../../../scripts/lib/random.ts";
-import { firstEntries, openNoting, written } from "../../../node/storage/sample.ts";
+import { firstEntries, openTestJournal, writeJournal } from "../../../node/storage/sample.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 test.for([1, 2, 3, 4, 5])("a flipped bit hits data that the node needs (seed %i)", async (seed) => {
-  const folder = await written(firstEntries(10));
+  const folder = await writeJournal(firstEntries(10));
   expect(await flipBit(folder, randomOf(seed))).toMatch(/^byte \d+ of \d+\.segment$/);
-  const { journal } = await openNoting(folder);
+  const { journal } = await openTestJournal(folder);
   expect(journal.recovered.entries.length).toBeLessThan(10);
 });
 
 test("the files that earlier flips damaged are deleted", async () => {
-  const folder = await written(firstEntries(1));
+  const folder = await writeJournal(firstEntries(1));
   const before = readdirSync(folder);
   for (const name of ["00000001.segment.damaged", "snapshot.damaged.2"]) {
     writeFileSync(join(folder, name), "old");

@@ -30,7 +30,7 @@ async function member(number: number, events: readonly Event[] | null, clockAhea
   return observedNode(number, { url });
 }
 
-async function stepsOf(...nodes: Observation["nodes"]) {
+async function collectSteps(...nodes: Observation["nodes"]) {
   const steps = await collectElection({ nodes, head: 7 }, faultMs, null);
   return steps.map(
     ({ afterMs, member: name, message }) => `${Math.round(afterMs / minuteMs)} ${name} ${message}`,
@@ -47,7 +47,7 @@ test("the members' events since the fault are merged by time, and a new leader i
     [3, "voted", "votes for node2"],
     [5, "new-leader", "node2 leads"],
   ]);
-  expect(await stepsOf(observedNode(1, down), node2, node3)).toEqual([
+  expect(await collectSteps(observedNode(1, down), node2, node3)).toEqual([
     "2 node2 votes for node2",
     "3 node3 votes for node2",
     "4 node2 node2 leads",
@@ -59,14 +59,14 @@ test.each([-30, 30])("a member's clock that is off by %d minutes is corrected", 
     [-5, "new-leader", "node1 leads"],
     [2, "suspected", "node1 is silent"],
   ];
-  expect(await stepsOf(await member(2, events, minutes * minuteMs))).toEqual([
+  expect(await collectSteps(await member(2, events, minutes * minuteMs))).toEqual([
     "2 node2 node1 is silent",
   ]);
 });
 
 test("members of earlier releases and unreachable ones add no steps", async () => {
   const url = await serveHttp(({ socket }) => socket.destroy());
-  expect(await stepsOf(await member(2, null), observedNode(3, { url }))).toEqual([]);
+  expect(await collectSteps(await member(2, null), observedNode(3, { url }))).toEqual([]);
 });
 
 test("the voters are awaited if the new leader serves before they are logged", async () => {

@@ -19,7 +19,7 @@ import {
 } from "../../commands/fault/observations.ts";
 
 const paused = { ...down, process: "paused", trouble: "paused" } as const;
-const lonely = withNode(withNode(healthyObservation, 1, down), 2, down);
+const oneSurvivor = withNode(withNode(healthyObservation, 1, down), 2, down);
 
 test("a restarted node is expected to rejoin the nodes that stayed up", () => {
   const killed = withNode(healthyObservation, 1, down);
@@ -32,12 +32,16 @@ test("a restarted node is expected to rejoin the nodes that stayed up", () => {
 });
 
 test("no service is expected if too few nodes stayed up, and the missing members are named", () => {
-  const { sides, note } = expectAfterReturn("restart", [1], lonely);
+  const { sides, note } = expectAfterReturn("restart", [1], oneSurvivor);
   expect(sides).toEqual([[1], [3]]);
   expect(note).toContain("a cold start needs every member: node2 is down");
   expect(
     findUnmetExpectation(
-      withNode(lonely, 1, { process: "runs", status: followerStatus(3, 1), trouble: "recovering" }),
+      withNode(oneSurvivor, 1, {
+        process: "runs",
+        status: followerStatus(3, 1),
+        trouble: "recovering",
+      }),
       {
         sides,
         doubtful: [],
@@ -48,7 +52,7 @@ test("no service is expected if too few nodes stayed up, and the missing members
 });
 
 test("service is expected again once every member runs", () => {
-  expect(expectAfterReturn("restart", [1, 2], lonely)).toMatchObject({
+  expect(expectAfterReturn("restart", [1, 2], oneSurvivor)).toMatchObject({
     sides: [[3, 1, 2]],
     note: null,
   });
@@ -61,7 +65,7 @@ test("a resumed member counts towards the quorum, unlike a restarted one", () =>
 });
 
 test("a minority is expected to refuse requests, with a note that says why", () => {
-  const all = withNode(lonely, 3, down);
+  const all = withNode(oneSurvivor, 3, down);
   const note = expect.stringContaining("it takes 2 of 3 members, running together: 1;");
   expect(expectAfterReturn("restart", [1], all)).toMatchObject({ sides: [[1]], note });
   expect(expectWithout([1, 2], healthyObservation)).toMatchObject({ sides: [[3]], note });
@@ -93,9 +97,9 @@ test("nothing is expected of the targets, nor of nodes that were cut off or reco
   const trouble = "no active leader is known";
   const recovering = { ...followerStatus(1, 1), role: "recovering" } as const;
   for (const change of [{ marks: [cutOffMark] }, { status: recovering }]) {
-    const troubled = withNode(healthyObservation, 3, { trouble, ...change });
-    expect(expectWithout([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [] });
-    expect(expectOthersRegardless([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [1] });
+    const unhealthy = withNode(healthyObservation, 3, { trouble, ...change });
+    expect(expectWithout([1], unhealthy)).toMatchObject({ sides: [[2]], doubtful: [] });
+    expect(expectOthersRegardless([1], unhealthy)).toMatchObject({ sides: [[2]], doubtful: [1] });
   }
 });
 
@@ -133,9 +137,9 @@ test("an impaired node is not expected to serve if it is unhealthy or restarts",
     sides: [[1], [3]],
     note: expect.stringContaining("needs every member: node2 (cut off)"),
   });
-  const stillWell = withNode(healthyObservation, 2, { marks: [agentlessMark] });
-  expect(expectRunningNodes(stillWell).sides).toEqual([[1, 2, 3]]);
-  expect(expectAfterReturn("restart", [2], stillWell).sides).toEqual([[1, 3]]);
+  const stillHealthy = withNode(healthyObservation, 2, { marks: [agentlessMark] });
+  expect(expectRunningNodes(stillHealthy).sides).toEqual([[1, 2, 3]]);
+  expect(expectAfterReturn("restart", [2], stillHealthy).sides).toEqual([[1, 3]]);
   const slowed = withNode(healthyObservation, 2, {
     marks: [{ text: "clock +1h", hampers: false }],
   });

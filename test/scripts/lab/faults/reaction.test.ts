@@ -11,14 +11,14 @@ import {
   withNode,
 } from "../../commands/fault/observations.ts";
 
-const anybody = (...sides: readonly (readonly number[])[]) => ({
+const withAnyLeader = (...sides: readonly (readonly number[])[]) => ({
   sides,
   doubtful: [],
   leader: null,
 });
 
 test("a cluster that serves under one leader meets the expectation", () => {
-  expect(findUnmetExpectation(healthyObservation, anybody([1, 2, 3]))).toBeNull();
+  expect(findUnmetExpectation(healthyObservation, withAnyLeader([1, 2, 3]))).toBeNull();
 });
 
 test("nodes that serve under a reverted mandate have not settled", () => {
@@ -31,26 +31,28 @@ test("nodes that serve under a reverted mandate have not settled", () => {
 
 test("a quorum that lost its leader has settled only once it has a new one", () => {
   const killed = withNode(healthyObservation, 1, down);
-  expect(findUnmetExpectation(killed, anybody([2, 3]))).toBe(
+  expect(findUnmetExpectation(killed, withAnyLeader([2, 3]))).toBe(
     "node2 has no leader that is in reach; node3 has no leader that is in reach",
   );
   const elected = withNode(killed, 2, { status: leaderStatus(2, 2) });
-  expect(findUnmetExpectation(elected, anybody([2, 3]))).toBe("node3 does not follow node2 yet");
+  expect(findUnmetExpectation(elected, withAnyLeader([2, 3]))).toBe(
+    "node3 does not follow node2 yet",
+  );
   const settled = withNode(elected, 3, { status: followerStatus(2, 2) });
-  expect(findUnmetExpectation(settled, anybody([2, 3]))).toBeNull();
+  expect(findUnmetExpectation(settled, withAnyLeader([2, 3]))).toBeNull();
 });
 
 test("a node that should serve but is down or unhealthy is named", () => {
   const killed = withNode(healthyObservation, 3, down);
-  expect(findUnmetExpectation(killed, anybody([1, 2, 3]))).toBe("node3 does not serve: down");
+  expect(findUnmetExpectation(killed, withAnyLeader([1, 2, 3]))).toBe("node3 does not serve: down");
   const starting = withNode(healthyObservation, 2, { trouble: "the node is starting" });
-  expect(findUnmetExpectation(starting, anybody([1, 2, 3]))).toContain(
+  expect(findUnmetExpectation(starting, withAnyLeader([1, 2, 3]))).toContain(
     "node2 does not serve: the node is",
   );
 });
 
 test("a node without a quorum must stop serving, also in a partition", () => {
-  const cut = anybody([1], [2, 3]);
+  const cut = withAnyLeader([1], [2, 3]);
   const elected = withNode(withNode(healthyObservation, 2, { status: leaderStatus(2, 2) }), 3, {
     status: followerStatus(2, 2),
   });
@@ -66,12 +68,12 @@ test("a starting node does not count as refusing yet", () => {
     status: null,
     trouble: "does not answer (refused)",
   });
-  expect(findUnmetExpectation(starting, anybody([1], [2, 3]))).toContain(
+  expect(findUnmetExpectation(starting, withAnyLeader([1], [2, 3]))).toContain(
     "node1: does not answer (refused)",
   );
   const status = { ...followerStatus(1, 0), role: "unregistered" } as const;
   const unheard = withNode(healthyObservation, 1, { status, trouble: "it waits for the chain" });
-  expect(findUnmetExpectation(unheard, anybody([1], [2, 3]))).toContain(
+  expect(findUnmetExpectation(unheard, withAnyLeader([1], [2, 3]))).toContain(
     "node1: it waits for the chain",
   );
 });
@@ -80,21 +82,25 @@ test("an old leader that still thinks it leads does not hide the new one", () =>
   const elected = withNode(withNode(healthyObservation, 2, { status: leaderStatus(2, 2) }), 3, {
     status: followerStatus(2, 2),
   });
-  expect(findUnmetExpectation(elected, anybody([1, 2, 3]))).toBe("node1 does not follow node2 yet");
+  expect(findUnmetExpectation(elected, withAnyLeader([1, 2, 3]))).toBe(
+    "node1 does not follow node2 yet",
+  );
 });
 
 test("a hand-over is complete once the successor leads", () => {
-  expect(findUnmetExpectation(healthyObservation, { ...anybody([1, 2, 3]), leader: 2 })).toBe(
+  expect(findUnmetExpectation(healthyObservation, { ...withAnyLeader([1, 2, 3]), leader: 2 })).toBe(
     "node2 does not lead yet",
   );
-  expect(findUnmetExpectation(healthyObservation, { ...anybody([1, 2, 3]), leader: 1 })).toBeNull();
+  expect(
+    findUnmetExpectation(healthyObservation, { ...withAnyLeader([1, 2, 3]), leader: 1 }),
+  ).toBeNull();
 });
 
 test("the other nodes may follow a doubtful node or elect another leader", () => {
-  const doubtful = { ...anybody([2, 3]), doubtful: [1] };
+  const doubtful = { ...withAnyLeader([2, 3]), doubtful: [1] };
   expect(findUnmetExpectation(healthyObservation, doubtful)).toBeNull();
-  const troubled = withNode(healthyObservation, 1, { trouble: "no active leader is known" });
-  expect(findUnmetExpectation(troubled, doubtful)).toBeNull();
+  const unhealthy = withNode(healthyObservation, 1, { trouble: "no active leader is known" });
+  expect(findUnmetExpectation(unhealthy, doubtful)).toBeNull();
   expect(findUnmetExpectation(withNode(healthyObservation, 1, down), doubtful)).toContain(
     "node2 has no leader",
   );

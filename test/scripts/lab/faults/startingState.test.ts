@@ -11,14 +11,14 @@ import {
 
 const silent = { status: null, trouble: "does not answer (no answer in 5000 ms)" };
 const lagging = { trouble: "the leader was heard last 1200 ms ago" };
-const looksMax = 5;
+const attemptsMax = 5;
 
-/** @param observations what each look finds; the last one stays */
+/** @param observations the result of each attempt; the last one repeats */
 async function observe(...observations: readonly [Observation, ...Observation[]]) {
   let looks = 0;
-  const look = async () =>
+  const observeOnce = async () =>
     observations[Math.min(looks++, observations.length - 1)] ?? expect.fail();
-  const found = await observeStartingState(look, { attemptsMax: looksMax, pauseMs: 0 });
+  const found = await observeStartingState(observeOnce, { attemptsMax, pauseMs: 0 });
   return { found, looks };
 }
 
@@ -33,8 +33,8 @@ test.each<readonly [string, Observation]>([
 });
 
 test("a member that stays unhealthy is accepted after the last attempt", async () => {
-  const troubled = withNode(healthyObservation, 2, silent);
-  expect(await observe(troubled)).toEqual({ found: troubled, looks: looksMax });
+  const unhealthy = withNode(healthyObservation, 2, silent);
+  expect(await observe(unhealthy)).toEqual({ found: unhealthy, looks: attemptsMax });
 });
 
 test.each<readonly [string, Observation]>([

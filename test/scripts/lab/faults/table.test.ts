@@ -49,14 +49,14 @@ test("the status shows the token and wallet of each member, also of one that is 
 
 test("an unhealthy node's row shows its reason and faults, and a long reason follows below the table", () => {
   const trouble = "x".repeat(300);
-  const troubled = withNode(healthyObservation, 2, {
+  const unhealthy = withNode(healthyObservation, 2, {
     trouble,
     marks: [agentlessMark, { text: "clock +1h", hampers: false }],
   });
-  expect(formatMemberTable(troubled)).toContain(
+  expect(formatMemberTable(unhealthy)).toContain(
     `10      ${"x".repeat(69)}… (no guest agent, clock +1h)\n`,
   );
-  expect(formatLongProblems(troubled)).toEqual([`  node2: ${trouble}`]);
+  expect(formatLongProblems(unhealthy)).toEqual([`  node2: ${trouble}`]);
   expect(formatLongProblems(withNode(healthyObservation, 2, { trouble: "it starts" }))).toEqual([]);
 });
 

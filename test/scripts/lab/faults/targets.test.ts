@@ -25,19 +25,19 @@ test("targets resolve to the nodes that have the role now, without duplicates", 
 });
 
 test("the target follower prefers a healthy follower", () => {
-  const troubled = withNode(healthyObservation, 2, {
+  const unhealthy = withNode(healthyObservation, 2, {
     trouble: "the leader was heard last 2000 ms ago",
   });
-  expect(resolveTargets(["follower"], troubled)).toEqual([3]);
-  const both = withNode(troubled, 3, { trouble: "no active leader is known" });
+  expect(resolveTargets(["follower"], unhealthy)).toEqual([3]);
+  const both = withNode(unhealthy, 3, { trouble: "no active leader is known" });
   expect(resolveTargets(["follower"], both)).toEqual([2]);
 });
 
 test("a target that matches no node is an error", () => {
-  const headless = withNode(healthyObservation, 1, down);
-  expect(() => resolveTargets(["leader"], headless)).toThrow("the cluster has no leader");
-  const lonely = withNode(withNode(healthyObservation, 2, down), 3, down);
-  expect(() => resolveTargets(["follower"], lonely)).toThrow("the cluster has no follower");
+  const leaderless = withNode(healthyObservation, 1, down);
+  expect(() => resolveTargets(["leader"], leaderless)).toThrow("the cluster has no leader");
+  const oneSurvivor = withNode(withNode(healthyObservation, 2, down), 3, down);
+  expect(() => resolveTargets(["follower"], oneSurvivor)).toThrow("the cluster has no follower");
   expect(() => resolveTargets([4], healthyObservation)).toThrow(
     "node4 is unknown; expected one of node1, node2, node3",
   );

@@ -13,7 +13,7 @@ const level = Object.fromEntries(seriesNames.map((name) => [name, 10])) as Recor
   keyof typeof series,
   number
 >;
-const samplesOf = (change: (seconds: number) => Partial<Sample>): Sample[] =>
+const createSamples = (change: (seconds: number) => Partial<Sample>): Sample[] =>
   Array.from({ length: 40 }, (_, seconds) => ({
     ...level,
     seconds,
@@ -22,45 +22,45 @@ const samplesOf = (change: (seconds: number) => Partial<Sample>): Sample[] =>
     ...change(seconds),
   }));
 const outcome = { acknowledged: 100, retries: 3, open: 2 };
-const well = auditWrites({ ...outcome, open: 0 }, 5, 105);
+const passingAudit = auditWrites({ ...outcome, open: 0 }, 5, 105);
 
 test("a run passes if all series stay level", () => {
   const findings = analyzeSamples(
-    samplesOf(() => ({})),
+    createSamples(() => ({})),
     10,
   );
   expect(findings.map(({ name }) => name)).toEqual(seriesNames);
   expect(findings.every(({ grows, drift }) => !grows && drift?.growth === 0)).toBe(true);
-  expect(hasPassed(findings, well)).toBe(true);
+  expect(hasPassed(findings, passingAudit)).toBe(true);
 });
 
 test.each(seriesNames)("%s is reported if it grows beyond its bound, and not below it", (name) => {
   const { growthMax } = series[name];
   const growing = (growth: number) =>
     analyzeSamples(
-      samplesOf((seconds) => ({ [name]: (growth * seconds) / 39 })),
+      createSamples((seconds) => ({ [name]: (growth * seconds) / 39 })),
       0,
     );
   const beyond = growing(1.1 * growthMax);
   expect(beyond.filter(({ grows }) => grows).map((finding) => finding.name)).toEqual([name]);
-  expect(hasPassed(beyond, well)).toBe(false);
-  expect(hasPassed(growing(0.9 * growthMax), well)).toBe(true);
+  expect(hasPassed(beyond, passingAudit)).toBe(false);
+  expect(hasPassed(growing(0.9 * growthMax), passingAudit)).toBe(true);
 });
 
 test("samples of a stopped node and missing values are ignored", () => {
   const findings = analyzeSamples(
-    samplesOf((seconds) => (seconds < 36 ? { pid: null } : { heapMiB: null })),
+    createSamples((seconds) => (seconds < 36 ? { pid: null } : { heapMiB: null })),
     0,
   );
   expect(findings.every(({ drift }) => drift === null)).toBe(true);
-  expect(hasPassed(findings, well)).toBe(true);
+  expect(hasPassed(findings, passingAudit)).toBe(true);
 });
 
 test("acknowledged writes must count exactly once, and unacknowledged ones may count", () => {
-  const verdictOf = (after: number) => auditWrites(outcome, 5, after).verdict;
-  expect(verdictOf(104)).toBe("acknowledged writes are lost");
-  expect([105, 106, 107].map(verdictOf)).toEqual(Array(3).fill("each counted once"));
-  expect(verdictOf(108)).toBe("writes counted twice");
+  const auditVerdict = (after: number) => auditWrites(outcome, 5, after).verdict;
+  expect(auditVerdict(104)).toBe("acknowledged writes are lost");
+  expect([105, 106, 107].map(auditVerdict)).toEqual(Array(3).fill("each counted once"));
+  expect(auditVerdict(108)).toBe("writes counted twice");
   expect(hasPassed([], auditWrites(outcome, 5, 104))).toBe(false);
   expect(hasPassed([], auditWrites(outcome, 5, 108))).toBe(false);
 });
@@ -72,11 +72,11 @@ test("the warm-up is a share of a short run, and half an hour of a long one", ()
 
 test("the report names the series that grow", () => {
   const findings = analyzeSamples(
-    samplesOf((seconds) => ({ rssMiB: 10 * seconds })),
+    createSamples((seconds) => ({ rssMiB: 10 * seconds })),
     0,
   );
   const run = { seconds: 40, warmUpSeconds: 0, samples: 40, restarts: 0 };
-  const lines = formatReport(run, findings, well).split("\n");
+  const lines = formatReport(run, findings, passingAudit).split("\n");
   expect(lines.filter((line) => line.endsWith("GROWS"))).toEqual([
     expect.stringMatching(/^resident memory +node1 .* \+36000 +\+390 +128 +GROWS$/),
   ]);

@@ -31,7 +31,7 @@ afterAll(async () => {
 });
 
 const endpoint = () => createRpcEndpoint(anvil.url, 0, patienceMs);
-const readerOf = (contract: string) => membershipReader(endpoint(), contract);
+const createReader = (contract: string) => membershipReader(endpoint(), contract);
 
 function run(nodeCount: number, contract: string | null): Promise<Deployment> {
   const agents = simulator.sockets
@@ -40,14 +40,14 @@ function run(nodeCount: number, contract: string | null): Promise<Deployment> {
   return setUp({ rpcUrl: anvil.url, agents, contract, timeoutMs: patienceMs });
 }
 
-const questions = {
+const getters = {
   owner: AbiFunction.fromAbi(membershipAbi, "owner"),
   pendingOwner: AbiFunction.fromAbi(membershipAbi, "pendingOwner"),
   ownerOf: AbiFunction.fromAbi(membershipAbi, "ownerOf"),
   nodeWalletOf: AbiFunction.fromAbi(membershipAbi, "nodeWalletOf"),
 };
 
-async function ask(contract: string, data: `0x${string}`): Promise<string> {
+async function readAddress(contract: string, data: `0x${string}`): Promise<string> {
   const word = await anvil.rpc<string>("eth_call", [{ to: contract, data }, "latest"]);
   return `0x${word.slice(-40)}`;
 }
@@ -55,16 +55,16 @@ async function ask(contract: string, data: `0x${string}`): Promise<string> {
 test("the operator holds every token, and each names one node's wallet", async () => {
   const { contract, nodes, deployed } = await run(3, null);
   expect(deployed).toBe(true);
-  const operator = await ask(contract, AbiFunction.encodeData(questions.owner));
+  const operator = await readAddress(contract, AbiFunction.encodeData(getters.owner));
   for (const [position, { wallet }] of nodes.entries()) {
     const tokenId = BigInt(position + 1);
-    expect(await ask(contract, AbiFunction.encodeData(questions.ownerOf, [tokenId]))).toBe(
+    expect(await readAddress(contract, AbiFunction.encodeData(getters.ownerOf, [tokenId]))).toBe(
       operator,
     );
-    expect(await ask(contract, AbiFunction.encodeData(questions.nodeWalletOf, [tokenId]))).toBe(
-      wallet,
-    );
-    expect(await readerOf(contract).node(wallet)).toEqual({ standing: "none", tokenId });
+    expect(
+      await readAddress(contract, AbiFunction.encodeData(getters.nodeWalletOf, [tokenId])),
+    ).toBe(wallet);
+    expect(await createReader(contract).node(wallet)).toEqual({ standing: "none", tokenId });
     const balance = await anvil.rpc<string>("eth_getBalance", [wallet, "latest"]);
     expect(BigInt(balance)).toBe(100n * 10n ** 18n);
   }
@@ -73,12 +73,12 @@ test("the operator holds every token, and each names one node's wallet", async (
 test("the operator owns the contract, and a vote can accept its ownership", async () => {
   const { contract } = await run(1, null);
   const [operator] = await anvil.rpc<readonly string[]>("eth_accounts");
-  expect(await ask(contract, AbiFunction.encodeData(questions.owner))).toBe(operator);
+  expect(await readAddress(contract, AbiFunction.encodeData(getters.owner))).toBe(operator);
   const { timelock } = await readGovernanceAddresses(
     endpoint(),
     developmentGovernanceCreation(contract).address,
   );
-  expect(await ask(contract, AbiFunction.encodeData(questions.pendingOwner))).toBe(timelock);
+  expect(await readAddress(contract, AbiFunction.encodeData(getters.pendingOwner))).toBe(timelock);
 });
 
 test("a repeated set-up sends nothing", async () => {
@@ -92,22 +92,22 @@ test("the set-up deploys a job book whose verifier is bound to this cluster", as
   const { contract } = await run(3, null);
   const { jobBook, receiptVerifier } = computeJobAddresses(contract);
   const verifier = AbiFunction.fromAbi(jobBookAbi, "VERIFIER");
-  expect(await ask(jobBook, AbiFunction.encodeData(verifier))).toBe(receiptVerifier);
+  expect(await readAddress(jobBook, AbiFunction.encodeData(verifier))).toBe(receiptVerifier);
   const membership = AbiFunction.fromAbi(receiptVerifierAbi, "MEMBERSHIP");
-  expect(await ask(receiptVerifier, AbiFunction.encodeData(membership))).toBe(contract);
+  expect(await readAddress(receiptVerifier, AbiFunction.encodeData(membership))).toBe(contract);
 
   const settlementKey = AbiFunction.fromAbi(jobBookAbi, "settlementKey");
   const data = AbiFunction.encodeData(settlementKey, [17n]);
-  const answer = await anvil.rpc<`0x${string}`>("eth_call", [{ to: jobBook, data }, "latest"]);
+  const response = await anvil.rpc<`0x${string}`>("eth_call", [{ to: jobBook, data }, "latest"]);
   const key = `dstack-cluster/jobs/settlements/${jobBook}/17/0x${"0".repeat(64)}`;
-  expect(AbiFunction.decodeResult(settlementKey, answer)).toBe(key);
+  expect(AbiFunction.decodeResult(settlementKey, response)).toBe(key);
 });
 
 test("the set-up deploys a deployment book that the operator owns", async () => {
   const { contract } = await run(3, null);
-  const owner = AbiFunction.encodeData(questions.owner);
+  const owner = AbiFunction.encodeData(getters.owner);
   const { address: book } = developmentBookCreation(contract);
-  expect(await ask(book, owner)).toBe(await ask(contract, owner));
+  expect(await readAddress(book, owner)).toBe(await readAddress(contract, owner));
 });
 
 test("a node that is new to a contract gets a token of its own", async () => {
@@ -115,8 +115,8 @@ test("a node that is new to a contract gets a token of its own", async () => {
   const { nodes } = await run(4, contract);
   const newcomer = nodes[3]?.wallet ?? "";
   expect(nodes[3]?.before).toEqual({ standing: "none", tokenId: 0n });
-  expect(await readerOf(contract).node(newcomer)).toEqual({ standing: "none", tokenId: 4n });
-  expect(await readerOf(contract).tokenCount()).toBe(4n);
+  expect(await createReader(contract).node(newcomer)).toEqual({ standing: "none", tokenId: 4n });
+  expect(await createReader(contract).tokenCount()).toBe(4n);
 });
 
 test("a reclaimed token is no longer assigned to its node", async () => {
@@ -124,7 +124,7 @@ test("a reclaimed token is no longer assigned to its node", async () => {
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 1n);
   await outbox.settled(patienceMs);
-  expect((await readerOf(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(0n);
+  expect((await createReader(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(0n);
 });
 
 test("a reclaimed token is lent again to the node with its name", async () => {
@@ -132,7 +132,7 @@ test("a reclaimed token is lent again to the node with its name", async () => {
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 2n);
   await outbox.settled(patienceMs);
-  const reader = readerOf(contract);
+  const reader = createReader(contract);
   expect(await reader.spareTokens(outbox.from, 3)).toEqual([2n]);
   await run(2, contract);
   expect(await reader.spareTokens(outbox.from, 3)).toEqual([]);
@@ -146,7 +146,7 @@ test("a node gets a new token with its own name, and not an unused one with anot
   await outbox.settled(patienceMs);
   const agents = [{ name: "node3", endpoint: simulator.sockets[2] ?? "" }];
   const { nodes } = await setUp({ rpcUrl: anvil.url, agents, contract, timeoutMs: 10_000 });
-  expect((await readerOf(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(3n);
+  expect((await createReader(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(3n);
 });
 
 test("a revert is reported with the contract's own error", async () => {

@@ -7,10 +7,10 @@ import { listenLocally } from "../../../support/servers.ts";
 
 test("a node's endpoint can be over its limit, still indexing, or late with logs", async () => {
   const logs = [{ blockNumber: "0x5" }, { blockNumber: "0xa" }];
-  const passedOn: string[] = [];
+  const forwarded: string[] = [];
   const chain = createServer(async (request, response) => {
     const { method, id } = (await json(request)) as { method: string; id: number };
-    passedOn.push(method);
+    forwarded.push(method);
     const result = method === "eth_getLogs" ? logs : { number: "0xa" };
     response.end(JSON.stringify({ jsonrpc: "2.0", id, result }));
   });
@@ -23,7 +23,7 @@ test("a node's endpoint can be over its limit, still indexing, or late with logs
   await expect(call("eth_sendRawTransaction", ["0x"])).rejects.toThrow("daily request count");
   endpoints.set(1, "indexing");
   await expect(call("eth_getTransactionReceipt", ["0x"])).rejects.toThrow("indexing");
-  expect(passedOn).toEqual([]);
+  expect(forwarded).toEqual([]);
   endpoints.set(1, "late-logs");
   await call("eth_getBlockByNumber", ["latest", false]);
   expect(await call("eth_getLogs", [{ fromBlock: "0x0" }])).toEqual(logs.slice(0, 1));

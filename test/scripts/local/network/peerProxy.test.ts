@@ -13,16 +13,16 @@ const host = "127.0.0.1";
 const cut = { ...openLink, cut: true };
 
 type Side = { readonly socket: Socket; received(): string; ended(): boolean };
-type World = {
+type Fixture = {
   readonly proxy: PeerProxy;
   /** Connects from node 0 to node 1, or to the node that advertises that port. */
   dial(at?: number): Promise<{ readonly dialler: Side; readonly listener: () => Side | undefined }>;
 };
 
 /** Node 1 listens behind the proxy. Connections count as node 0's while `dialler` returns 0. */
-async function startWorld(dialler: () => number | null = () => 0): Promise<World> {
+async function startFixture(dialler: () => number | null = () => 0): Promise<Fixture> {
   const accepted: Side[] = [];
-  const server: Server = createServer((socket) => accepted.push(sideOf(socket)));
+  const server: Server = createServer((socket) => accepted.push(trackSocket(socket)));
   const port = await listen(server, host);
   const proxy = await startPeerProxy({ host, count: 2, listensAt: () => port, dialler });
   onTestFinished(async () => {
@@ -37,26 +37,26 @@ async function startWorld(dialler: () => number | null = () => 0): Promise<World
       const socket = connect({ host, port: at });
       onTestFinished(() => void socket.destroy());
       await once(socket, "connect");
-      return { dialler: sideOf(socket), listener: () => accepted[before] };
+      return { dialler: trackSocket(socket), listener: () => accepted[before] };
     },
   };
 }
 
-function sideOf(socket: Socket): Side {
+function trackSocket(socket: Socket): Side {
   let text = "";
-  let over = false;
+  let isClosed = false;
   socket.on("data", (bytes: Buffer) => {
     text += bytes.toString();
   });
   socket.on("error", () => undefined);
   socket.on("close", () => {
-    over = true;
+    isClosed = true;
   });
-  return { socket, received: () => text, ended: () => over };
+  return { socket, received: () => text, ended: () => isClosed };
 }
 
 test("a node that is added later is proxied, and connections to it pass a link", async () => {
-  const { proxy, dial } = await startWorld(() => 7);
+  const { proxy, dial } = await startFixture(() => 7);
   const front = createServer();
   const free = await listen(front, host);
   await new Promise<void>((resolve) => front.close(() => resolve()));
@@ -71,7 +71,7 @@ test("a node that is added later is proxied, and connections to it pass a link",
 });
 
 test("bytes pass both ways over an open link", async () => {
-  const { dial } = await startWorld();
+  const { dial } = await startFixture();
   const { dialler, listener } = await dial();
   dialler.socket.write("there");
   await vi.waitFor(() => expect(listener()?.received()).toBe("there"), patience);
@@ -80,7 +80,7 @@ test("bytes pass both ways over an open link", async () => {
 });
 
 test("a cut holds back one direction, and healing it delivers everything in order", async () => {
-  const { proxy, dial } = await startWorld();
+  const { proxy, dial } = await startFixture();
   const { dialler, listener } = await dial();
   proxy.link(0, 1).set(cut);
   dialler.socket.write("one ");
@@ -95,7 +95,7 @@ test("a cut holds back one direction, and healing it delivers everything in orde
 });
 
 test("a closed connection reaches the other end only after the link is healed", async () => {
-  const { proxy, dial } = await startWorld();
+  const { proxy, dial } = await startFixture();
   const { dialler, listener } = await dial();
   dialler.socket.write("x");
   await vi.waitFor(() => expect(listener()?.received()).toBe("x"), patience);
@@ -110,7 +110,7 @@ test("a closed connection reaches the other end only after the link is healed", 
 });
 
 test("a reset ends both sides at once", async () => {
-  const { proxy, dial } = await startWorld();
+  const { proxy, dial } = await startFixture();
   const { dialler, listener } = await dial();
   dialler.socket.write("x");
   await vi.waitFor(() => expect(listener()?.received()).toBe("x"), patience);
@@ -122,7 +122,7 @@ test("a reset ends both sides at once", async () => {
 });
 
 test("a delay in one direction does not affect the other", async () => {
-  const { proxy, dial } = await startWorld();
+  const { proxy, dial } = await startFixture();
   const { dialler, listener } = await dial();
   await vi.waitFor(() => expect(listener()).toBeDefined(), patience);
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
@@ -141,7 +141,7 @@ test("a delay in one direction does not affect the other", async () => {
 });
 
 test("data much larger than a link's buffer arrives intact", async () => {
-  const { proxy, dial } = await startWorld();
+  const { proxy, dial } = await startFixture();
   const { dialler, listener } = await dial();
   proxy.link(0, 1).set({ ...openLink, delayMs: 2, jitterMs: 4 });
   const text = Array.from({ length: 200_000 }, (_, at) => `${at},`).join("");
@@ -151,14 +151,14 @@ test("data much larger than a link's buffer arrives intact", async () => {
 });
 
 test("a connection from a process that is not a node is closed", async () => {
-  const { dial } = await startWorld(() => null);
+  const { dial } = await startFixture(() => null);
   const { dialler, listener } = await dial();
   await vi.waitFor(() => expect(dialler.ended()).toBe(true), patience);
   expect(listener()).toBeUndefined();
 });
 
 test("delivery listeners are called before the bytes arrive", async () => {
-  const { proxy, dial } = await startWorld();
+  const { proxy, dial } = await startFixture();
   const { dialler, listener } = await dial();
   const seen: string[] = [];
   const end = proxy

@@ -10,7 +10,7 @@ import { parseConnectOptions } from "../../../../scripts/commands/connect/cli.ts
 import { connectToOwn } from "../../../../scripts/operations/connect/ownNode.ts";
 import { writeSecrets } from "../../../../scripts/operations/connect/secrets.ts";
 import { client } from "../../../node/http/etcd/client.ts";
-import { host, speak, start } from "../../../node/http/wire.ts";
+import { host, setServerTls, start } from "../../../node/http/wire.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
@@ -22,10 +22,10 @@ beforeAll(async () => {
   simulator = await startSimulator({ instances: 2 });
   const { certificate, privateKey } = await createTlsIdentity(host);
   const clientAuthorities = [certifyClientAuthority()];
-  speak({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
+  setServerTls({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
 });
 afterAll(async () => {
-  speak(null);
+  setServerTls(null);
   await simulator.stop();
 });
 
@@ -42,8 +42,8 @@ async function open(rootPassword: string | null) {
   onTestFinished(() => void server.close());
   const url = `http://${host}:${(server.address() as AddressInfo).port}/v3/kv/put`;
   async function put(key: string): Promise<string> {
-    const answer = await fetch(url, { method: "POST", body: JSON.stringify({ key: btoa(key) }) });
-    return ((await answer.json()) as { error?: string }).error ?? "stored";
+    const response = await fetch(url, { method: "POST", body: JSON.stringify({ key: btoa(key) }) });
+    return ((await response.json()) as { error?: string }).error ?? "stored";
   }
   return { put, asRoot: client({ store }, "root").ask };
 }

@@ -7,14 +7,14 @@ import {
   type Measurements,
 } from "../../../../scripts/operations/deploy/allowlists.ts";
 
-const hashOf = (digits: string) => `0x${digits.repeat(32)}` as const;
+const makeHash = (digits: string) => `0x${digits.repeat(32)}` as const;
 const run: Measurements = {
-  composeHash: hashOf("c1"),
-  deviceId: hashOf("d1"),
-  osImageHash: hashOf("05"),
+  composeHash: makeHash("c1"),
+  deviceId: makeHash("d1"),
+  osImageHash: makeHash("05"),
 };
 const open: Allowlists = {
-  composeHashes: [hashOf("c1"), hashOf("c2")],
+  composeHashes: [makeHash("c1"), makeHash("c2")],
   allowAnyDevice: true,
   devices: [],
   restrictsOsImages: false,
@@ -25,9 +25,9 @@ const losses = (change: Partial<Allowlists>) =>
   findMembersAtRisk({ ...open, ...change }, open, [node1]);
 
 test.each<readonly [change: Partial<Allowlists>, expected: string]>([
-  [{ allowAnyDevice: false, devices: [hashOf("d2")] }, `--device ${hashOf("d1")}`],
-  [{ restrictsOsImages: true, osImages: [hashOf("06")] }, `--os-image ${hashOf("05")}`],
-  [{ composeHashes: [hashOf("c2")] }, `--compose-hash ${hashOf("c1")}`],
+  [{ allowAnyDevice: false, devices: [makeHash("d2")] }, `--device ${makeHash("d1")}`],
+  [{ restrictsOsImages: true, osImages: [makeHash("06")] }, `--os-image ${makeHash("05")}`],
+  [{ composeHashes: [makeHash("c2")] }, `--compose-hash ${makeHash("c1")}`],
 ])("the change %j would remove a member that runs something else", (change, expected) => {
   expect(losses(change)).toEqual([
     `node1 would be removed for what it runs: expected ${expected} as well`,
@@ -35,9 +35,9 @@ test.each<readonly [change: Partial<Allowlists>, expected: string]>([
 });
 
 test("allowlists that grow, or still allow what runs, remove no member", () => {
-  expect(losses({ composeHashes: [...open.composeHashes, hashOf("c3")] })).toEqual([]);
-  expect(losses({ allowAnyDevice: false, devices: [hashOf("d1")] })).toEqual([]);
-  expect(losses({ restrictsOsImages: true, osImages: [hashOf("05")] })).toEqual([]);
+  expect(losses({ composeHashes: [...open.composeHashes, makeHash("c3")] })).toEqual([]);
+  expect(losses({ allowAnyDevice: false, devices: [makeHash("d1")] })).toEqual([]);
+  expect(losses({ restrictsOsImages: true, osImages: [makeHash("05")] })).toEqual([]);
 });
 
 test("a member that does not report what it runs is at risk only if an allowlist gets shorter", () => {

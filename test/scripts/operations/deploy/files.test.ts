@@ -16,8 +16,12 @@ const text = JSON.stringify({ allowed_envs, docker_compose_file: "services: {}\n
 
 type Change = Partial<Pick<Deployment, "gateway" | "values">>;
 
-async function written(chainId: number, change: Change = {}, there?: string): Promise<string> {
-  const folder = there ?? temporaryFolder();
+async function writeDeploymentFiles(
+  chainId: number,
+  change: Change = {},
+  existingFolder?: string,
+): Promise<string> {
+  const folder = existingFolder ?? temporaryFolder();
   const deployment = {
     ...blankDeployment,
     chainId,
@@ -27,13 +31,13 @@ async function written(chainId: number, change: Change = {}, there?: string): Pr
     members: { node1: null },
     ...change,
   };
-  const before = there === undefined ? null : { gateway: "gateway.example" };
+  const before = existingFolder === undefined ? null : { gateway: "gateway.example" };
   await writeFiles(folder, deployment, { text, hash: `0x${"11".repeat(32)}` }, before);
   return folder;
 }
 
 /** The arguments of each call that the script makes. All hosting tools are replaced by one that prints them. */
-async function callsOf(
+async function captureToolCalls(
   folder: string,
   script: string,
   { phala = "v1.2.0+d27a321", ...env }: Readonly<Record<string, string>> = {},
@@ -52,7 +56,7 @@ async function callsOf(
 }
 
 test("a member's environment file lists all allowed variables in order, and is ignored by git", async () => {
-  const folder = await written(31_337);
+  const folder = await writeDeploymentFiles(31_337);
   expect(await readFile(join(folder, "node1.env"), "utf8")).toBe(
     "ENDPOINT=https://{instanceId}-8080s.{gatewayDomain}\n" +
       "PEER_ENDPOINT={instanceId}-8181s.{gatewayDomain}:443\n" +
@@ -63,11 +67,11 @@ test("a member's environment file lists all allowed variables in order, and is i
 });
 
 test("a new gateway replaces the previous one and fills empty values, but keeps the user's own", async () => {
-  const folder = await written(31_337);
+  const folder = await writeDeploymentFiles(31_337);
   const file = join(folder, "node1.env");
   const next = async (before: string) => {
     await writeFile(file, before);
-    await written(31_337, { gateway: "next.example" }, folder);
+    await writeDeploymentFiles(31_337, { gateway: "next.example" }, folder);
     return await readFile(file, "utf8");
   };
   expect(await next("RPC_KEYS=secret\nGATEWAY_DOMAIN=gateway.example\n")).toBe(
@@ -78,62 +82,72 @@ test("a new gateway replaces the previous one and fills empty values, but keeps 
 });
 
 test("the generated addresses match the defaults of the compose file", async () => {
-  const environment = await readFile(join(await written(31_337), "node1.env"), "utf8");
+  const environment = await readFile(join(await writeDeploymentFiles(31_337), "node1.env"), "utf8");
   const composeFile = await readFile("compose/dstack.yaml", "utf8");
   const [, endpoint = ""] = /^ENDPOINT=(.*)$/m.exec(environment) ?? [];
   expect(composeFile).toContain(`\${ENDPOINT:-${endpoint}}`);
 });
 
 test("vmm.sh passes app-compose.json unchanged, and the contract as app id", async () => {
-  const folder = await written(31_337);
+  const folder = await writeDeploymentFiles(31_337);
   const env = { OS_IMAGE: "dstack-0.5.8", KMS_URL: "https://kms", GATEWAY_URL: "https://gate" };
-  expect(await callsOf(folder, "vmm.sh", env)).toEqual([
+  expect(await captureToolCalls(folder, "vmm.sh", env)).toEqual([
     `vmm-cli.py deploy --name node1 --app-id ${"c0".repeat(20)} --compose app-compose.json ` +
       "--env-file node1.env --image dstack-0.5.8 --kms-url https://kms --gateway-url https://gate " +
       "--vcpu 2 --memory 4G --disk 20G",
   ]);
-  await expect(callsOf(folder, "vmm.sh")).rejects.toThrow(/OS_IMAGE: an image of the host/);
+  await expect(captureToolCalls(folder, "vmm.sh")).rejects.toThrow(
+    /OS_IMAGE: an image of the host/,
+  );
 });
 
 test("the CVM is large enough for the limits, unless variables choose its size", async () => {
   const values = { NODE_MEMORY_LIMIT: "8GiB", STORE_DISK_QUOTA: "100GB" };
-  const folder = await written(31_337, { values });
+  const folder = await writeDeploymentFiles(31_337, { values });
   const env = { OS_IMAGE: "dstack-0.5.8", KMS_URL: "https://kms", GATEWAY_URL: "https://gate" };
-  expect(await callsOf(folder, "vmm.sh", env)).toEqual([
+  expect(await captureToolCalls(folder, "vmm.sh", env)).toEqual([
     expect.stringMatching(/ --memory 9G --disk 377G$/),
   ]);
-  expect(await callsOf(folder, "vmm.sh", { ...env, CVM_MEMORY: "2G", CVM_DISK: "45G" })).toEqual([
-    expect.stringMatching(/ --memory 2G --disk 45G$/),
-  ]);
+  expect(
+    await captureToolCalls(folder, "vmm.sh", { ...env, CVM_MEMORY: "2G", CVM_DISK: "45G" }),
+  ).toEqual([expect.stringMatching(/ --memory 2G --disk 45G$/)]);
 });
 
 test.each(["vmm.sh", "phala.sh"])(
   "%s names the variable that a member's file lacks",
   async (script) => {
-    const none = await written(8_453, { gateway: null });
-    await expect(callsOf(none, script)).rejects.toThrow(/error: node1.env: ENDPOINT is not set/);
-    const keyed = await written(8_453, { values: { RPC_URLS: "https://a.example/{key}" } });
-    await expect(callsOf(keyed, script)).rejects.toThrow(/error: node1.env: RPC_KEYS is not set/);
+    const none = await writeDeploymentFiles(8_453, { gateway: null });
+    await expect(captureToolCalls(none, script)).rejects.toThrow(
+      /error: node1.env: ENDPOINT is not set/,
+    );
+    const keyed = await writeDeploymentFiles(8_453, {
+      values: { RPC_URLS: "https://a.example/{key}" },
+    });
+    await expect(captureToolCalls(keyed, script)).rejects.toThrow(
+      /error: node1.env: RPC_KEYS is not set/,
+    );
     const file = join(keyed, "node1.env");
     const full = (await readFile(file, "utf8")).replace("RPC_KEYS=", "RPC_KEYS=secret");
     await writeFile(file, full.replace(/^GATEWAY_DOMAIN=.*$/m, "GATEWAY_DOMAIN="));
-    await expect(callsOf(keyed, script)).rejects.toThrow(/node1.env: GATEWAY_DOMAIN is not set/);
+    await expect(captureToolCalls(keyed, script)).rejects.toThrow(
+      /node1.env: GATEWAY_DOMAIN is not set/,
+    );
   },
 );
 
 test.each(["a#b", "a b", "a\\", "a'b", '#"', '"a#b"', "'a b'", '"ab"'])(
   "no CVM starts with the password %s, which would arrive altered",
   async (password) => {
-    const folder = await written(31_337);
+    const folder = await writeDeploymentFiles(31_337);
     const file = join(folder, "node1.env");
     const environment = await readFile(file, "utf8");
     const env = { OS_IMAGE: "dstack-0.5.8", KMS_URL: "https://kms", GATEWAY_URL: "https://gate" };
     await writeFile(file, `${environment}DATABASE_PASSWORD=${password}\n`);
-    await expect(callsOf(folder, "vmm.sh", env)).rejects.toThrow(
+    await expect(captureToolCalls(folder, "vmm.sh", env)).rejects.toThrow(
       /DATABASE_PASSWORD has a blank, #/,
     );
     await writeFile(file, `${environment}DATABASE_PASSWORD=a-b_c.d!\n`);
-    expect(await callsOf(folder, "vmm.sh", env)).toHaveLength(1);
+    expect(await captureToolCalls(folder, "vmm.sh", env)).toHaveLength(1);
   },
 );
 
@@ -147,27 +161,29 @@ test.each([
     "GATEWAY_DOMAIN is not set",
   ],
 ])("no machine starts with %s in its file", async (_, change, message) => {
-  const folder = await written(31_337);
+  const folder = await writeDeploymentFiles(31_337);
   const file = join(folder, "node1.env");
   await writeFile(file, change(await readFile(file, "utf8")));
-  await expect(callsOf(folder, "vmm.sh")).rejects.toThrow(message);
+  await expect(captureToolCalls(folder, "vmm.sh")).rejects.toThrow(message);
 });
 
 test.each(["v1.1.18+d27a321", "1.1.22", "0.9.0"])("phala %s is too old", async (phala) => {
-  const asked = callsOf(await written(8_453), "phala.sh", { phala });
-  await expect(asked).rejects.toThrow(/expected 1.2.0 or newer/);
+  const result = captureToolCalls(await writeDeploymentFiles(8_453), "phala.sh", { phala });
+  await expect(result).rejects.toThrow(/expected 1.2.0 or newer/);
 });
 
 test("if Phala Cloud refuses the app, the script names the wait for finality", async () => {
-  const refused = callsOf(await written(8_453), "phala.sh", { STATUS: "1" });
+  const refused = captureToolCalls(await writeDeploymentFiles(8_453), "phala.sh", { STATUS: "1" });
   await expect(refused).rejects.toThrow(/some 20 minutes after it was mined.*doctor --wait/s);
 });
 
 test("phala.sh deploys the compose file on chains with Phala's KMS, and prints the resulting hash", async () => {
-  const folder = await written(8_453);
-  const [deployed, asked] = await callsOf(folder, "phala.sh");
+  const folder = await writeDeploymentFiles(8_453);
+  const [deployed, result] = await captureToolCalls(folder, "phala.sh");
   expect(deployed).toContain(`--custom-app-id ${contract} --kms base`);
-  expect(asked).toBe("phala api /cvms/node1/is-allowed -X POST -d {}");
+  expect(result).toBe("phala api /cvms/node1/is-allowed -X POST -d {}");
   expect(await readFile(join(folder, "docker-compose.yaml"), "utf8")).toBe("services: {}\n");
-  await expect(readFile(join(await written(31_337), "phala.sh"))).rejects.toThrow(/ENOENT/);
+  await expect(readFile(join(await writeDeploymentFiles(31_337), "phala.sh"))).rejects.toThrow(
+    /ENOENT/,
+  );
 });

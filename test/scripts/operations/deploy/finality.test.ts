@@ -1,4 +1,4 @@
-/** `deploy` and `doctor` before a KMS that reads only final blocks. anvil calls a block final 64 blocks later. */
+/** `deploy` and `doctor` with a KMS that reads only final blocks. anvil treats a block as final 64 blocks later. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -21,10 +21,10 @@ let anvil: Anvil;
 let rpc: Endpoint;
 const folder = sharedFolder();
 let app: App;
-/** The options with which `deploy` goes on. */
+/** The options that resume the deployment. */
 let options: readonly string[];
 
-const hashOf = (digits: string) => `0x${digits.repeat(32)}` as const;
+const makeHash = (digits: string) => `0x${digits.repeat(32)}` as const;
 /** Base needs 20 minutes for this. */
 const finalize = () => anvil.rpc("anvil_mine", [64, 19]);
 const verdict = async (at = rpc) => (await checkFinality(at, app))[0];
@@ -32,12 +32,19 @@ const verdict = async (at = rpc) => (await checkFinality(at, app))[0];
 beforeAll(async () => {
   anvil = await startAnvil({ chainId: 8_453 });
   rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
-  const places = ["--dir", folder, "--record", join(folder, "none.json")];
-  const { text = "" } = await main(["--rehearse", "--rpc", anvil.url, "--members", "1", ...places]);
+  const pathArgs = ["--dir", folder, "--record", join(folder, "none.json")];
+  const { text = "" } = await main([
+    "--rehearse",
+    "--rpc",
+    anvil.url,
+    "--members",
+    "1",
+    ...pathArgs,
+  ]);
   options = [...(/npx dstack-cluster deploy (.*)$/.exec(text)?.[1]?.split(" ") ?? []), "--yes"];
   const deployment = await readDeployment(join(folder, "rehearsal"));
   if (deployment?.contract == null) throw new Error("nothing was deployed");
-  app = toApp(deployment, deployment.contract, [hashOf("c1"), hashOf("c2")]);
+  app = toApp(deployment, deployment.contract, [makeHash("c1"), makeHash("c2")]);
 });
 
 afterAll(() => anvil?.stop());
@@ -56,7 +63,7 @@ test("doctor warns about a new contract until it is final, and reports how long 
 
 test("deploy waits until the hash that it allowed is final, and not when nothing has changed", async () => {
   await finalize();
-  const args = [...options, "--wait", "--compose-hash", hashOf("c1")];
+  const args = [...options, "--wait", "--compose-hash", makeHash("c1")];
   const child = spawn(process.execPath, ["scripts/main.ts", "deploy", ...args]);
   const ended = once(child, "close");
   const lines: string[] = [];
@@ -70,22 +77,22 @@ test("deploy waits until the hash that it allowed is final, and not when nothing
 });
 
 test("the wait for finality uses block numbers if the endpoint lacks old states, and times out", async () => {
-  await main([...options, "--no-wait", "--compose-hash", hashOf("c2")]);
-  const forgetful: Endpoint = {
+  await main([...options, "--no-wait", "--compose-hash", makeHash("c2")]);
+  const prunedEndpoint: Endpoint = {
     name: "rpc 1",
     async call(method, params) {
       if (params[1] === "finalized") throw new RpcRefusal(-32_000, "missing trie node", null);
       return await rpc.call(method, params);
     },
   };
-  expect(await verdict(forgetful)).toMatchObject({
+  expect(await verdict(prunedEndpoint)).toMatchObject({
     result: "doubtful",
     found: expect.stringContaining("rpc 1 cannot tell"),
   });
-  const impatient = { log: () => undefined, timeoutMs: 0 };
-  expect(await awaitFinality(forgetful, app, impatient)).toMatch(/not final: the final block is/);
+  const noWait = { log: () => undefined, timeoutMs: 0 };
+  expect(await awaitFinality(prunedEndpoint, app, noWait)).toMatch(/not final: the final block is/);
   const waiting = Promise.withResolvers<string>();
-  const waited = awaitFinality(forgetful, app, { log: waiting.resolve });
+  const waited = awaitFinality(prunedEndpoint, app, { log: waiting.resolve });
   await waiting.promise;
   await finalize();
   expect(await waited).toBeNull();

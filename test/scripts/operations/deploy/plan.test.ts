@@ -17,10 +17,10 @@ import { transact } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { blankDeployment } from "../../commands/deploy/samples.ts";
 
-const hashOf = (digits: string): Bytes32 => `0x${digits.repeat(32)}`;
-const walletOf = (digits: string): Address => `0x${digits.repeat(20)}`;
+const makeHash = (digits: string): Bytes32 => `0x${digits.repeat(32)}`;
+const makeAddress = (digits: string): Address => `0x${digits.repeat(20)}`;
 const ether = 10n ** 18n;
-const tell = () => undefined;
+const noLog = () => undefined;
 let anvil: Anvil;
 let kms: Kms;
 let rpc: Endpoint;
@@ -35,11 +35,11 @@ beforeAll(async () => {
 afterAll(() => anvil?.stop());
 
 /** A deployment whose contract does not exist yet. */
-async function wantedNow(): Promise<DesiredState> {
+async function createDesiredState(): Promise<DesiredState> {
   const creation = { salt: Hex.random(32), owner };
   const kmsRoot = await kmsReader(rpc, kms.address as Address).root();
   const { contract } = encodeMembershipCreation({ ...creation, kmsRoot, genesisSize: 2 });
-  const composeHashes = [hashOf("c1")];
+  const composeHashes = [makeHash("c1")];
   return {
     composeHashes,
     prune: false,
@@ -51,19 +51,22 @@ async function wantedNow(): Promise<DesiredState> {
       kms: kms.address as Address,
       contract,
       creation,
-      devices: [hashOf("d1")],
+      devices: [makeHash("d1")],
       osImages: [kms.osImageHash as Bytes32],
       composeHashes,
-      members: { node1: walletOf("a1"), node2: null },
+      members: { node1: makeAddress("a1"), node2: null },
       jobBook: true,
-      founder: walletOf("f0"),
+      founder: makeAddress("f0"),
     },
   };
 }
 
-async function missing(wanted: DesiredState) {
-  const code = await anvil.rpc<string>("eth_getCode", [wanted.deployment.contract, "latest"]);
-  return planDeployment(wanted, await readChain(rpc, wanted, { isDeployed: code !== "0x", owner }));
+async function planMissingSteps(desired: DesiredState) {
+  const code = await anvil.rpc<string>("eth_getCode", [desired.deployment.contract, "latest"]);
+  return planDeployment(
+    desired,
+    await readChain(rpc, desired, { isDeployed: code !== "0x", owner }),
+  );
 }
 
 /** Signs with the chain's own account instead of a keystore. */
@@ -85,116 +88,134 @@ function chainSigner(
 const hex = (value: bigint | number) => `0x${value.toString(16)}`;
 
 test("each step uses between a third and all of its planned gas, and the plan is complete", async () => {
-  const wanted = await wantedNow();
-  const { steps, problems } = await missing(wanted);
+  const desired = await createDesiredState();
+  const { steps, problems } = await planMissingSteps(desired);
   expect(problems).toEqual([]);
   const shares: [string, number][] = [];
   const signer = chainSigner((step, { gasUsed }) => {
     shares.push([step.what, Number(gasUsed) / Number(step.gas)]);
   });
-  expect(await sendSteps(rpc, steps, { signer, log: tell })).toEqual([]);
+  expect(await sendSteps(rpc, steps, { signer, log: noLog })).toEqual([]);
   expect(shares).toHaveLength(14);
   expect(shares.filter(([, share]) => share > 1 || share < 1 / 3)).toEqual([]);
-  expect(await missing(wanted)).toEqual({ steps: [], refusals: [], problems: [], later: [] });
+  expect(await planMissingSteps(desired)).toEqual({
+    steps: [],
+    refusals: [],
+    problems: [],
+    later: [],
+  });
 });
 
 test("a deployment that is interrupted after any step resumes with the next one", async () => {
-  const wanted = await wantedNow();
-  let { steps } = await missing(wanted);
+  const desired = await createDesiredState();
+  let { steps } = await planMissingSteps(desired);
   while (steps.length > 0) {
     const [next, ...rest] = steps;
-    await sendSteps(rpc, next === undefined ? [] : [next], { signer: chainSigner(), log: tell });
-    steps = (await missing(wanted)).steps;
+    await sendSteps(rpc, next === undefined ? [] : [next], { signer: chainSigner(), log: noLog });
+    steps = (await planMissingSteps(desired)).steps;
     expect(steps).toEqual(rest);
   }
 });
 
 test("a new release adds its compose hash, and only --prune removes the old one", async () => {
-  const wanted = await wantedNow();
-  const whatOf = async (each: DesiredState) => (await missing(each)).steps.map(({ what }) => what);
-  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), log: tell });
-  const [old, next] = [hashOf("c1"), hashOf("c2")];
-  const deployment = { ...wanted.deployment, composeHashes: [old, next] };
-  const rolled = { ...wanted, deployment, composeHashes: [next] };
-  expect(await whatOf(rolled)).toEqual([`allow the compose hash ${next}`]);
-  expect(await whatOf({ ...rolled, prune: true })).toEqual([
+  const desired = await createDesiredState();
+  const listSteps = async (each: DesiredState) =>
+    (await planMissingSteps(each)).steps.map(({ what }) => what);
+  await sendSteps(rpc, (await planMissingSteps(desired)).steps, {
+    signer: chainSigner(),
+    log: noLog,
+  });
+  const [old, next] = [makeHash("c1"), makeHash("c2")];
+  const deployment = { ...desired.deployment, composeHashes: [old, next] };
+  const rolled = { ...desired, deployment, composeHashes: [next] };
+  expect(await listSteps(rolled)).toEqual([`allow the compose hash ${next}`]);
+  expect(await listSteps({ ...rolled, prune: true })).toEqual([
     `allow the compose hash ${next}`,
     `no longer allow the compose hash ${old}`,
   ]);
 });
 
 test("a spare token is lent before another is minted", async () => {
-  const wanted = await wantedNow();
-  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), log: tell });
-  const members = { ...wanted.deployment.members, node2: walletOf("a2"), node3: null };
-  const { steps } = await missing({ ...wanted, deployment: { ...wanted.deployment, members } });
+  const desired = await createDesiredState();
+  await sendSteps(rpc, (await planMissingSteps(desired)).steps, {
+    signer: chainSigner(),
+    log: noLog,
+  });
+  const members = { ...desired.deployment.members, node2: makeAddress("a2"), node3: null };
+  const { steps } = await planMissingSteps({
+    ...desired,
+    deployment: { ...desired.deployment, members },
+  });
   expect(steps.map(({ what }) => what)).toEqual([
-    `lend token 2 to node2, ${walletOf("a2")}`,
+    `lend token 2 to node2, ${makeAddress("a2")}`,
     "mint token 3, for node3",
     "fund node2's wallet",
   ]);
 });
 
 test("a replaced member's token is taken back and lent again", async () => {
-  const wanted = await wantedNow();
-  const { deployment } = wanted;
-  const [old, next] = [walletOf("a1"), walletOf("a3")];
-  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), log: tell });
-  const members = { node1: next, node2: walletOf("a2") };
-  const replaced = { ...wanted, deployment: { ...deployment, members, lost: [old] } };
-  const { steps } = await missing(replaced);
+  const desired = await createDesiredState();
+  const { deployment } = desired;
+  const [old, next] = [makeAddress("a1"), makeAddress("a3")];
+  await sendSteps(rpc, (await planMissingSteps(desired)).steps, {
+    signer: chainSigner(),
+    log: noLog,
+  });
+  const members = { node1: next, node2: makeAddress("a2") };
+  const replaced = { ...desired, deployment: { ...deployment, members, lost: [old] } };
+  const { steps } = await planMissingSteps(replaced);
   expect(steps.map(({ what }) => what).filter((what) => what.includes("token"))).toEqual([
     `take back token 1, of ${old}`,
     `lend token 1 to node1, ${next}`,
-    `lend token 2 to node2, ${walletOf("a2")}`,
+    `lend token 2 to node2, ${makeAddress("a2")}`,
   ]);
-  expect(await sendSteps(rpc, steps, { signer: chainSigner(), log: tell })).toEqual([]);
-  expect(await missing(replaced)).toMatchObject({ steps: [], later: [] });
+  expect(await sendSteps(rpc, steps, { signer: chainSigner(), log: noLog })).toEqual([]);
+  expect(await planMissingSteps(replaced)).toMatchObject({ steps: [], later: [] });
 });
 
 test("steps that another owner must send are left to that owner", async () => {
-  const wanted = await wantedNow();
-  const other = walletOf("0f");
-  const found = await readChain(rpc, wanted, { isDeployed: false, owner: other });
-  const { steps } = planDeployment(wanted, found);
-  const left = await sendSteps(rpc, steps, { signer: chainSigner(), log: tell });
+  const desired = await createDesiredState();
+  const other = makeAddress("0f");
+  const found = await readChain(rpc, desired, { isDeployed: false, owner: other });
+  const { steps } = planDeployment(desired, found);
+  const left = await sendSteps(rpc, steps, { signer: chainSigner(), log: noLog });
   expect(left).toEqual(steps.filter(({ by }) => by === other));
-  const { steps: after } = await missing(wanted);
+  const { steps: after } = await planMissingSteps(desired);
   expect(after.map(({ by }) => by)).toEqual(left.map(() => owner));
 });
 
 test("an empty device list is reported, and an OS image that the KMS refuses is not added", async () => {
-  const { deployment, ...wanted } = await wantedNow();
-  const poor = { ...deployment, devices: [], osImages: [hashOf("05")] };
-  expect(await missing({ ...wanted, deployment: poor })).toMatchObject({
-    refusals: [expect.stringContaining(`nobody boot on the OS image ${hashOf("05")}`)],
+  const { deployment, ...desired } = await createDesiredState();
+  const misconfigured = { ...deployment, devices: [], osImages: [makeHash("05")] };
+  expect(await planMissingSteps({ ...desired, deployment: misconfigured })).toMatchObject({
+    refusals: [expect.stringContaining(`nobody boot on the OS image ${makeHash("05")}`)],
     problems: [expect.stringContaining("no device may run it: expected --device")],
   });
 });
 
 test("a member that returns with a new wallet has its old wallet removed once", async () => {
-  const { deployment, ...wanted } = await wantedNow();
-  const [old, other] = [walletOf("a1"), walletOf("a2")];
+  const { deployment, ...desired } = await createDesiredState();
+  const [old, other] = [makeAddress("a1"), makeAddress("a2")];
   const replaced = { ...deployment, members: { node1: other }, lost: [old] };
   const found = await readChain(
     rpc,
-    { ...wanted, deployment: replaced },
+    { ...desired, deployment: replaced },
     { isDeployed: false, owner },
   );
   const nodes = new Map([[old, { standing: "active", tokenId: 7n }]] as const);
-  const whatOf = (staying: readonly Address[]) =>
+  const listSteps = (staying: readonly Address[]) =>
     planDeployment(
-      { ...wanted, deployment: replaced },
+      { ...desired, deployment: replaced },
       { ...found, membership: { ...found.membership, nodes, staying } },
     ).steps.map(({ what }) => what);
-  expect(whatOf([old])).toContain(`ask for the removal of ${old}`);
-  expect(whatOf([])).toEqual(whatOf([old]).filter((what) => !what.startsWith("ask")));
+  expect(listSteps([old])).toContain(`ask for the removal of ${old}`);
+  expect(listSteps([])).toEqual(listSteps([old]).filter((what) => !what.startsWith("ask")));
 });
 
 test("a member's removal is requested by its token's holder, regardless of the contract's owner", async () => {
-  const { deployment, ...wanted } = await wantedNow();
-  const [old, holder] = [walletOf("a1"), walletOf("0d")];
-  const gone = { ...wanted, deployment: { ...deployment, lost: [old] } };
+  const { deployment, ...desired } = await createDesiredState();
+  const [old, holder] = [makeAddress("a1"), makeAddress("0d")];
+  const gone = { ...desired, deployment: { ...deployment, lost: [old] } };
   const found = await readChain(rpc, gone, { isDeployed: false, owner });
   const membership = {
     ...found.membership,
@@ -207,12 +228,12 @@ test("a member's removal is requested by its token's holder, regardless of the c
 });
 
 test("no vote to mint a token is proposed while a member that has one is being removed", async () => {
-  const { deployment, ...wanted } = await wantedNow();
-  const [old, next, other, holder] = ["a1", "a2", "b1", "0d"].map(walletOf) as [
+  const { deployment, ...desired } = await createDesiredState();
+  const [old, next, other, holder] = ["a1", "a2", "b1", "0d"].map(makeAddress) as [
     ...[Address, Address, Address, Address],
   ];
   const members = { node1: other, node2: next };
-  const replaced = { ...wanted, deployment: { ...deployment, members, lost: [old] } };
+  const replaced = { ...desired, deployment: { ...deployment, members, lost: [old] } };
   const found = await readChain(rpc, replaced, { isDeployed: false, owner });
   const timelock = findVoteContracts(deployment)?.timelock ?? owner;
   const planWhile = (standing: "active" | "pending" | "left", staying: readonly Address[]) => {
@@ -223,11 +244,11 @@ test("no vote to mint a token is proposed while a member that has one is being r
     const tokens = [other, old].map((wallet, at) => {
       return { id: BigInt(at + 1), holder, wallet, revoked: false };
     });
-    const its = { owner: timelock, tokenCount: 2n, nodes, tokens, staying };
-    const membership = { ...found.membership, ...its };
+    const overrides = { owner: timelock, tokenCount: 2n, nodes, tokens, staying };
+    const membership = { ...found.membership, ...overrides };
     const { steps, ...rest } = planDeployment(replaced, { ...found, membership });
-    const ofTokens = steps.filter(({ what }) => /token \d|removal/.test(what));
-    return { ...rest, steps: ofTokens.map(({ what, by }) => [what, by]) };
+    const tokenSteps = steps.filter(({ what }) => /token \d|removal/.test(what));
+    return { ...rest, steps: tokenSteps.map(({ what, by }) => [what, by]) };
   };
   const removal = [`ask for the removal of ${old}`, holder];
   const returned = [
@@ -251,15 +272,15 @@ test("no vote to mint a token is proposed while a member that has one is being r
 });
 
 test("a creation that leaves no contract stops all later steps", async () => {
-  const wanted = await wantedNow();
-  const { steps } = await missing(wanted);
+  const desired = await createDesiredState();
+  const { steps } = await planMissingSteps(desired);
   const elsewhere = steps.map((step) =>
-    step.creates ? { ...step, creates: walletOf("00") } : step,
+    step.creates ? { ...step, creates: makeAddress("00") } : step,
   );
   const sent: string[] = [];
   const signer = chainSigner(({ what }) => sent.push(what));
-  const carried = sendSteps(rpc, elsewhere, { signer, log: tell });
-  await expect(carried).rejects.toThrow(
+  const sending = sendSteps(rpc, elsewhere, { signer, log: noLog });
+  await expect(sending).rejects.toThrow(
     /^cannot deploy the membership .* shows no contract there$/,
   );
   expect(sent).toHaveLength(1);

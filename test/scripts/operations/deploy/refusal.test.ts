@@ -12,13 +12,13 @@ const phase = AbiError.fromAbi(clusterGovernorAbi, "GovernorUnexpectedProposalSt
 const expecting = (bits: number) => `0x${bits.toString(16).padStart(64, "0")}` as const;
 
 test("the governor's errors are reported by name, and a proposal's phase in words", () => {
-  const told = (data: string) =>
+  const describeRevert = (data: string) =>
     describeTransactionError(new RpcRefusal(3, "custom error 0x", data));
-  expect(told(unknown)).toBe("the contract refused: GovernorNonexistentProposal(99)");
-  expect(told(AbiError.encode(phase, [99n, 3, expecting(0b10)]))).toBe(
+  expect(describeRevert(unknown)).toBe("the contract refused: GovernorNonexistentProposal(99)");
+  expect(describeRevert(AbiError.encode(phase, [99n, 3, expecting(0b10)]))).toBe(
     "the contract refused: the proposal is defeated now: expected open",
   );
-  expect(told(AbiError.encode(phase, [99n, 7, expecting(0b110000)]))).toMatch(
+  expect(describeRevert(AbiError.encode(phase, [99n, 7, expecting(0b110000)]))).toMatch(
     /is executed now: expected carried or queued$/,
   );
 });

@@ -1,4 +1,4 @@
-/** `cast` signs here like for a person, on a development chain that holds the account. */
+/** `cast` signs here as it does for a user, on a development chain that holds the account. */
 import { spawn } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
@@ -17,7 +17,7 @@ import { patienceMs } from "../../../support/patience.ts";
 const gwei = 10n ** 9n;
 const wallet: Address = `0x${"a1".repeat(20)}`;
 const step: Step = { what: "pay", by: "anyone", to: wallet, data: "0x", value: 1n, gas: 21_000n };
-const nobody = { ledger: false, trezor: false, calldata: false };
+const noSigner = { ledger: false, trezor: false, calldata: false };
 let anvil: Anvil;
 let account: Address;
 
@@ -29,7 +29,7 @@ afterAll(() => anvil?.stop());
 
 async function signerAt(priceMax = 10n * gwei, by: Partial<SignerOptions> = { unlocked: account }) {
   const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
-  const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax });
+  const signer = await openSigner({ ...noSigner, ...by }, { rpc, priceMax });
   if (signer === null) throw new Error("nobody signs");
   const send = () => sendSteps(rpc, [step], { signer, log: () => undefined }).then(() => "sent");
   return { send };
@@ -79,7 +79,7 @@ test.each<Partial<SignerOptions>>([
   { unlocked: wallet, calldata: true },
 ])("the options %j are refused, because only one signer is allowed", async (both) => {
   const chain = { rpc: createRpcEndpoint(anvil.url, 0, patienceMs), priceMax: gwei };
-  await expect(openSigner({ ...nobody, ...both }, chain)).rejects.toThrow(
+  await expect(openSigner({ ...noSigner, ...both }, chain)).rejects.toThrow(
     / and --\w+: expected one/,
   );
 });
@@ -110,7 +110,7 @@ test("a keystore signs typed data as the chain does for the same account", async
   const vote = { proposal: `${2n ** 256n - 1n}`, side: "for", voter: account, nonce: "0" } as const;
   const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const signedBy = async (by: Partial<SignerOptions>) => {
-    const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax: gwei });
+    const signer = await openSigner({ ...noSigner, ...by }, { rpc, priceMax: gwei });
     return await signer?.signTyped(ballotToSign(governor, vote));
   };
   const signed = await signedBy({ keystore, passwordFile });

@@ -10,7 +10,7 @@ import { temporaryFolder } from "../../../support/folders.ts";
 import { listenLocally } from "../../../support/servers.ts";
 import { blankDeployment } from "../../commands/deploy/samples.ts";
 
-const walletOf = (digits: string) => `0x${digits.repeat(20)}` as const;
+const makeAddress = (digits: string) => `0x${digits.repeat(20)}` as const;
 const instance = "1d".repeat(20);
 let server: Server;
 let status: unknown;
@@ -22,21 +22,21 @@ beforeEach(async () => {
 
 async function find(
   known: `0x${string}` | null,
-  given: Readonly<Record<string, string>> = {},
-  there?: string,
+  memberOption: Readonly<Record<string, string>> = {},
+  existingFolder?: string,
 ) {
-  const folder = there ?? (await folderOfTwo());
+  const folder = existingFolder ?? (await createTwoMemberFolder());
   const deployment = {
     ...blankDeployment,
     chainId: 1,
-    kms: walletOf("5f"),
-    contract: walletOf("c0"),
+    kms: makeAddress("5f"),
+    contract: makeAddress("c0"),
     members: { node1: known, node2: null },
   };
-  return await findWallets(folder, deployment, given);
+  return await findWallets(folder, deployment, memberOption);
 }
 
-async function folderOfTwo(): Promise<string> {
+async function createTwoMemberFolder(): Promise<string> {
   const folder = temporaryFolder();
   const { port } = server.address() as AddressInfo;
   await writeFile(join(folder, "node1.env"), `ENDPOINT=http://127.0.0.1:${port}\nRPC_KEYS=\n`);
@@ -48,9 +48,9 @@ async function folderOfTwo(): Promise<string> {
 }
 
 test("a reachable node reports its wallet, and a node behind a gateway needs its instance id", async () => {
-  status = { node: { wallet: walletOf("a1") } };
+  status = { node: { wallet: makeAddress("a1") } };
   const { members, unknown } = await find(null);
-  expect(members).toEqual({ node1: walletOf("a1"), node2: null });
+  expect(members).toEqual({ node1: makeAddress("a1"), node2: null });
   expect(unknown).toEqual({ node2: "its CVM is not known yet" });
   const started = await find(null, { node2: instance });
   const url = `https://${instance}-8080s.gate.invalid`;
@@ -69,18 +69,20 @@ test("an instance id without a URL reports what the member's file lacks", async 
 });
 
 test("a known wallet is kept unless an instance id or another wallet is given", async () => {
-  status = { node: { wallet: walletOf("a2") } };
-  const node1 = async (given?: string) =>
-    Object.values((await find(walletOf("a1"), given ? { node1: given } : {})).members)[0];
-  expect(await node1()).toBe(walletOf("a1"));
-  expect(await node1(instance)).toBe(walletOf("a2"));
-  expect(await node1(walletOf("a3"))).toBe(walletOf("a3"));
+  status = { node: { wallet: makeAddress("a2") } };
+  const node1 = async (memberOption?: string) =>
+    Object.values(
+      (await find(makeAddress("a1"), memberOption ? { node1: memberOption } : {})).members,
+    )[0];
+  expect(await node1()).toBe(makeAddress("a1"));
+  expect(await node1(instance)).toBe(makeAddress("a2"));
+  expect(await node1(makeAddress("a3"))).toBe(makeAddress("a3"));
 });
 
 test("a node that reports no wallet keeps its known one", async () => {
   status = { node: { wallet: null }, waitingFor: "the guest agent: no answer" };
-  expect(await find(walletOf("a1"), { node1: instance })).toMatchObject({
-    members: { node1: walletOf("a1") },
+  expect(await find(makeAddress("a1"), { node1: instance })).toMatchObject({
+    members: { node1: makeAddress("a1") },
     unknown: {
       node1: expect.stringMatching(/has no wallet yet: it waits for the guest agent: no answer$/),
     },
@@ -96,9 +98,9 @@ test("a malformed wallet address is not stored", async () => {
 });
 
 test("two members cannot have the same wallet", async () => {
-  status = { node: { wallet: walletOf("a1") } };
-  const twice = find(null, { node2: walletOf("a1") });
+  status = { node: { wallet: makeAddress("a1") } };
+  const twice = find(null, { node2: makeAddress("a1") });
   await expect(twice).rejects.toThrow(
-    `node1 and node2 have one wallet, ${walletOf("a1")}: expected`,
+    `node1 and node2 have one wallet, ${makeAddress("a1")}: expected`,
   );
 });

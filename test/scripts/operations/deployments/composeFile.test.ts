@@ -113,8 +113,11 @@ test.each([
   [{ restart: "on-failure:3" }, "web.restart: not supported, except for no, always"],
   [{ depends_on: { web: {} } }, "web depend on each other"],
   [{ image: undefined }, "services.web.image: expected one"],
-])("%j is refused by name", (its, why) => {
-  const services = { db: { image: "db:1", volumes: [data] }, web: { image: "web:1", ...its } };
+])("%j is refused by name", (overrides, why) => {
+  const services = {
+    db: { image: "db:1", volumes: [data] },
+    web: { image: "web:1", ...overrides },
+  };
   expect(() => parseComposeProject({ services })).toThrow(why);
 });
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { SpecInput } from "../../../../scripts/operations/deployments/composeFile.ts";
 import { findHostNameWarnings } from "../../../../scripts/operations/deployments/composeNames.ts";
 
-const warningsOf = (settings: Partial<SpecInput>, neighbours = ["db"]) =>
+const findWarnings = (settings: Partial<SpecInput>, neighbours = ["db"]) =>
   findHostNameWarnings([{ name: "web", neighbours, whole: { image: "web:1", ...settings } }]);
 
 test.each([
@@ -12,7 +12,7 @@ test.each([
   [{ env: { PGHOST: "db" } }, "PGHOST"],
   [{ command: ["--store", "db:5432"] }, "its command"],
 ])("another service's name used as a host causes a warning: %j", (settings, place) => {
-  expect(warningsOf({ ...settings, uses: ["db"] })).toContain(
+  expect(findWarnings({ ...settings, uses: ["db"] })).toContain(
     `  web has the host db in ${place}, and will not reach it.`,
   );
 });
@@ -20,11 +20,11 @@ test.each([
 test.each(["db", "db.cluster:9000", "http://db.cluster", "postgres://db:1234@other/db", "my-db:1"])(
   "the value %s is not taken for that host",
   (VALUE) => {
-    expect(warningsOf({ env: { VALUE }, uses: ["db"] })).toEqual([]);
+    expect(findWarnings({ env: { VALUE }, uses: ["db"] })).toEqual([]);
   },
 );
 
 test("a project without fronts gets the advice, and a single service does not", () => {
-  expect(warningsOf({}).join(" ")).toMatch(/Compose names.*--uses api/);
-  expect(warningsOf({}, [])).toEqual([]);
+  expect(findWarnings({}).join(" ")).toMatch(/Compose names.*--uses api/);
+  expect(findWarnings({}, [])).toEqual([]);
 });

@@ -9,18 +9,18 @@ const digest = `sha256:${"4f".repeat(32)}`;
 const cluster = { chainId: 1, contract: "0xc" };
 const template = "5a".repeat(32);
 const deployment = { name: "web", image: `shop/web@${digest}`, replicas: 1, template };
-const asked = { cluster, nonce: "aa", ...deployment };
+const expected = { cluster, nonce: "aa", ...deployment };
 const run = {
   replica: "web/9-0",
   image: "sha256:1",
   digests: [`elsewhere/web@${digest}`],
   template,
 };
-const word = { ...cluster, member: "0xa", nonce: "aa", deployment, runs: [run] };
+const statement = { ...cluster, member: "0xa", nonce: "aa", deployment, runs: [run] };
 
-function judge(its: object) {
-  const text = JSON.stringify({ ...word, ...its });
-  const { steps, count } = checkStatement({ member: "0xa", text, step: "slot 0" }, asked);
+function judge(overrides: object) {
+  const text = JSON.stringify({ ...statement, ...overrides });
+  const { steps, count } = checkStatement({ member: "0xa", text, step: "slot 0" }, expected);
   return { results: steps.map(({ result }) => result), count };
 }
 
@@ -41,9 +41,9 @@ test.each([
   ["one with another image", { runs: [{ ...run, digests: ["shop/web@sha256:2"] }] }],
   ["one with another template", { runs: [{ ...run, template: "5b".repeat(32) }] }],
   ["one that names no template", { runs: [{ ...run, template: "" }] }],
-  ["no word at all", { runs: null }],
-])("a quoted text that is %s fails", (_, its) => {
-  expect(judge(its)).toEqual({ results: ["failed"], count: 0 });
+  ["not a statement", { runs: null }],
+])("a quoted text that is %s fails", (_, overrides) => {
+  expect(judge(overrides)).toEqual({ results: ["failed"], count: 0 });
 });
 
 test.each([

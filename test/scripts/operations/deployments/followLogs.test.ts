@@ -8,20 +8,20 @@ vi.mock("node:timers/promises", () => ({
 }));
 
 test("a replica stopped by an update is not an error, and a lasting problem is reported once", async () => {
-  const looks = [["old", "away"], ["new", "away"], ["away"], ["away"]];
+  const polls = [["old", "away"], ["new", "away"], ["away"], ["away"]];
   async function call() {
-    const ids = looks.shift();
+    const ids = polls.shift();
     if (ids !== undefined) return { replicas: ids.map((id) => ({ id, state: "healthy" })) };
     throw Object.assign(Object.create(RefusedError.prototype), { status: 404 });
   }
   async function text(path: string) {
     if (path.includes("replica=old")) throw new Error("replica.unknown");
-    const isAway = path.includes("replica=away");
-    return JSON.stringify(isAway ? { text: "", problem: "no answer" } : { text: "hello\n" });
+    const isUnreachable = path.includes("replica=away");
+    return JSON.stringify(isUnreachable ? { text: "", problem: "no answer" } : { text: "hello\n" });
   }
   const printed: string[] = [];
   const print = (line: string) => void printed.push(line);
-  const wanted = { name: "web", tail: 10, say: print, complain: print };
-  await follow({ call, text } as unknown as Cluster, wanted);
+  const options = { name: "web", tail: 10, say: print, complain: print };
+  await follow({ call, text } as unknown as Cluster, options);
   expect(printed.toSorted()).toEqual(["away: no answer", "new | hello"]);
 });

@@ -6,7 +6,7 @@ import type { Cluster } from "../../../../scripts/operations/deployments/open.ts
 import { listenLocally, portOf } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";
-const gone = `http://${host}:1`;
+const unreachableUrl = `http://${host}:1`;
 
 /** Answers once the client has sent everything. @returns the replica's URL */
 async function startReplica(name: string): Promise<string> {
@@ -16,39 +16,39 @@ async function startReplica(name: string): Promise<string> {
   return `http://${host}:${await listenLocally(server)}`;
 }
 
-/** @returns a function that sends a text through the front and returns the answer; "" if there is none */
-async function open(look: () => Promise<readonly string[]>) {
-  const front = await openFront(0, look);
+/** @returns a function that sends a text through the front and returns the response; "" if there is none */
+async function open(listReplicas: () => Promise<readonly string[]>) {
+  const front = await openFront(0, listReplicas);
   onTestFinished(() => void front.close());
-  return (words: string): Promise<string> => {
+  return (payload: string): Promise<string> => {
     const client = connect(portOf(front), host);
-    client.end(words);
+    client.end(payload);
     return text(client).catch(() => "");
   };
 }
 
 test("connections go to replicas round-robin, and skip those that refuse", async () => {
-  const urls = [await startReplica("a"), gone, await startReplica("b")];
-  const say = await open(async () => urls);
-  const answers = [await say("1"), await say("1"), await say("1"), await say("1")];
-  expect(new Set(answers)).toEqual(new Set(["a heard 1", "b heard 1"]));
+  const urls = [await startReplica("a"), unreachableUrl, await startReplica("b")];
+  const send = await open(async () => urls);
+  const responses = [await send("1"), await send("1"), await send("1"), await send("1")];
+  expect(new Set(responses)).toEqual(new Set(["a heard 1", "b heard 1"]));
 });
 
 test("forwarding follows replicas that move, and keeps the known ones while the cluster is unreachable", async () => {
   const [a, b] = [await startReplica("a"), await startReplica("b")];
-  let look = async (): Promise<readonly string[]> => [a];
-  const say = await open(() => look());
-  let looks = 0;
-  look = async () => {
-    looks += 1;
+  let listReplicas = async (): Promise<readonly string[]> => [a];
+  const send = await open(() => listReplicas());
+  let polls = 0;
+  listReplicas = async () => {
+    polls += 1;
     throw new Error("no member answers");
   };
-  await expect.poll(() => looks).toBeGreaterThan(0);
-  expect(await say("1")).toBe("a heard 1");
-  look = async () => [b];
-  await expect.poll(() => say("2")).toBe("b heard 2");
-  look = async () => [];
-  await expect.poll(() => say("3")).toBe("");
+  await expect.poll(() => polls).toBeGreaterThan(0);
+  expect(await send("1")).toBe("a heard 1");
+  listReplicas = async () => [b];
+  await expect.poll(() => send("2")).toBe("b heard 2");
+  listReplicas = async () => [];
+  await expect.poll(() => send("3")).toBe("");
 });
 
 test.each([

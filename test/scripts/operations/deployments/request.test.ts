@@ -25,7 +25,7 @@ function clusterWith(spec: object | null) {
   return { call: call as unknown as Cluster["call"], seal: async () => "sealed" };
 }
 
-const wanted = { name: "web", settings: { image: "web:2", resources: { cpu: 1 } }, secrets: {} };
+const request = { name: "web", settings: { image: "web:2", resources: { cpu: 1 } }, secrets: {} };
 
 test("an existing deployment is sent only the given settings, and keeps the rest", async () => {
   const before = deploymentSpec.parse({
@@ -35,8 +35,8 @@ test("an existing deployment is sent only the given settings, and keeps the rest
     ports: [{ port: 80 }],
     resources: { cpu: 2, memoryMb: 64 },
   });
-  const { body, whole, kept } = await buildRequest(clusterWith(before), wanted);
-  expect(body).toEqual(wanted.settings);
+  const { body, whole, kept } = await buildRequest(clusterWith(before), request);
+  expect(body).toEqual(request.settings);
   expect(whole).toEqual({ ...before, image: "web:2", resources: { cpu: 1, memoryMb: 64 } });
   expect([...kept].sort()).toEqual(["env", "ports", "replicas", "resources.memoryMb"]);
 });
@@ -44,9 +44,9 @@ test("an existing deployment is sent only the given settings, and keeps the rest
 test("a health check may use a port that the deployment already has", async () => {
   const before = deploymentSpec.parse({ image: "web:1", ports: [{ port: 80 }] });
   const settings = { image: "web:2", health: { kind: "tcp", port: 80 } } as const;
-  const { body } = await buildRequest(clusterWith(before), { ...wanted, settings });
+  const { body } = await buildRequest(clusterWith(before), { ...request, settings });
   expect(body).toEqual(settings);
-  await expect(buildRequest(clusterWith(null), { ...wanted, settings })).rejects.toThrow(
+  await expect(buildRequest(clusterWith(null), { ...request, settings })).rejects.toThrow(
     "health.port",
   );
 });
@@ -57,15 +57,18 @@ test.each([
   [["web:1", "--capability", "SYS_ADMIN"], "capabilities.0: expected"],
   [["web:1", "--name", "Web"], "name: expected a name"],
 ])("an invalid spec is refused before anything is sent: %j", async (args, reason) => {
-  const { image, ...given } = parseImageOptions(args);
-  const [first = wanted] = await parseDeploymentRequests(image, given);
-  const asked = buildRequest(clusterWith(null), first);
-  await expect(asked).rejects.toThrow(reason);
+  const { image, ...options } = parseImageOptions(args);
+  const [first = request] = await parseDeploymentRequests(image, options);
+  const building = buildRequest(clusterWith(null), first);
+  await expect(building).rejects.toThrow(reason);
 });
 
 test("a new deployment keeps no settings, and has its secrets sealed", async () => {
-  const { whole, kept } = await buildRequest(clusterWith(null), { ...wanted, secrets: { A: "1" } });
-  expect([whole, kept]).toEqual([{ ...wanted.settings, sealedEnv: "sealed" }, []]);
+  const { whole, kept } = await buildRequest(clusterWith(null), {
+    ...request,
+    secrets: { A: "1" },
+  });
+  expect([whole, kept]).toEqual([{ ...request.settings, sealedEnv: "sealed" }, []]);
 });
 
 test("a service that the members would refuse is named before any is changed", async () => {

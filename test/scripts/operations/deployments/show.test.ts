@@ -7,28 +7,28 @@ import type { DeploymentView } from "../../../../scripts/operations/deployments/
 
 const names = new Map([["0xa", "node2"]]);
 const own = { id: "9-0", slot: 1, member: "0xa", exitCode: null, restarts: 0, urls: [] };
-const well = { ...own, generation: 7, state: "healthy", reason: null };
-const old = { ...well, generation: 3 };
-const done = { ...well, state: "exited", exitCode: 0 };
+const healthy = { ...own, generation: 7, state: "healthy", reason: null };
+const old = { ...healthy, generation: 3 };
+const done = { ...healthy, state: "exited", exitCode: 0 };
 
 test.each([
-  ["3 of 3", [well, well, well]],
-  ["0 of 3 new, 3 old", [old, old, old, { ...well, state: "unhealthy" }]],
-  ["2 of 3 new, 1 old", [well, well, old]],
+  ["3 of 3", [healthy, healthy, healthy]],
+  ["0 of 3 new, 3 old", [old, old, old, { ...healthy, state: "unhealthy" }]],
+  ["2 of 3 new, 1 old", [healthy, healthy, old]],
   ["0 of 3, 1 done, 1 failed", [done, { ...done, exitCode: 1 }]],
 ])('the health summary reads "%s"', (expected, replicas) => {
   const spec = { replicas: 3, image: "web:3", command: [], policy: { restart: "never" } };
-  const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
-  const shown = { ...its, spec, replicas } as unknown as DeploymentView;
-  expect(formatDeploymentList([shown])).toContain(`web   ${expected}  `);
-  expect(formatDeployment(shown, names)).toContain(`healthy: ${expected}\n`);
+  const fields = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
+  const view = { ...fields, spec, replicas } as unknown as DeploymentView;
+  expect(formatDeploymentList([view])).toContain(`web   ${expected}  `);
+  expect(formatDeployment(view, names)).toContain(`healthy: ${expected}\n`);
 });
 
 test("an exited replica shows its exit code, and whether it is done", () => {
   const spec = { replicas: 2, image: "web:3", command: [], policy: { restart: "never" } };
   const replicas = [done, { ...done, member: "0xb", exitCode: 3 }];
-  const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
-  const text = formatDeployment({ ...its, spec, replicas } as unknown as DeploymentView, names);
+  const fields = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
+  const text = formatDeployment({ ...fields, spec, replicas } as unknown as DeploymentView, names);
   expect(text).toContain("9-0      node2   done, exit code 0    0\n");
   expect(text).toMatch(/9-0 {6}0xb {5}exited, exit code 3 {2}0$/);
 });
@@ -37,16 +37,16 @@ test.each([
   [{ entrypoint: ["anvil"], command: ["--host", "a b"] }, "runs: anvil --host 'a b'"],
   [{ command: ["anvil"] }, "runs: the image's entrypoint, if it has one, with anvil"],
 ])("a replica's command is shown: %j", (spec, line) => {
-  const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
-  expect(formatDeployment(shown as unknown as DeploymentView, names)).toContain(line);
+  const view = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
+  expect(formatDeployment(view as unknown as DeploymentView, names)).toContain(line);
 });
 
 test("fronts, used deployments and volumes are shown", () => {
   const volumes = [{ name: "data", path: "/data" }];
   const spec = { command: [], front: [{ at: 9_000, port: 80 }], uses: ["api"], volumes };
-  const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
+  const view = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
   expect(
-    formatDeployment(shown as unknown as DeploymentView, names)
+    formatDeployment(view as unknown as DeploymentView, names)
       .split("\n")
       .slice(3),
   ).toEqual([

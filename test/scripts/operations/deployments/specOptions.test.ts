@@ -12,13 +12,13 @@ import {
 } from "../../../../scripts/operations/deployments/specOptions.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
-function wanted(...args: readonly string[]) {
-  const { image, ...given } = parseImageOptions(args);
-  return parseDeploymentRequests(image, given).then(([first]) => first as DeploymentRequest);
+function parseRequest(...args: readonly string[]) {
+  const { image, ...imageOptions } = parseImageOptions(args);
+  return parseDeploymentRequests(image, imageOptions).then(([first]) => first as DeploymentRequest);
 }
 
 test("only the given options are sent", async () => {
-  const { name, settings, secrets } = await wanted(
+  const { name, settings, secrets } = await parseRequest(
     ...["team/web-shop:1.2", "--replicas", "3", "--port", "8000", "--port", "8080:80"],
     ...["--env", "A=1", "--env", "B=2=3", "--secret", "C=4", "--health", "http:8000/well"],
     ...["--memory", "64", "--command", "serve", "--command=-v"],
@@ -40,9 +40,9 @@ test("only the given options are sent", async () => {
 });
 
 test("a front names the members' port first", async () => {
-  const { settings } = await wanted("web:1", "--front", "9000:80", "--uses", "api");
+  const { settings } = await parseRequest("web:1", "--front", "9000:80", "--uses", "api");
   expect(settings).toEqual({ image: "web:1", front: [{ at: 9000, port: 80 }], uses: ["api"] });
-  expect(() => wanted("web:1", "--front", "9000")).toThrow("9000:8000");
+  expect(() => parseRequest("web:1", "--front", "9000")).toThrow("9000:8000");
 });
 
 test("a front is for one service of a Compose project", async () => {
@@ -53,8 +53,8 @@ test("a front is for one service of a Compose project", async () => {
     JSON.stringify({ services: { api: { image: "a:1" }, web: { image: "w:1" } } }),
   );
   const options = ["--file", file, "--front", "9000:80"];
-  await expect(wanted(...options)).rejects.toThrow("expected --name with one of");
-  expect(await wanted(...options, "--name", "web")).toMatchObject({ name: "web" });
+  await expect(parseRequest(...options)).rejects.toThrow("expected --name with one of");
+  expect(await parseRequest(...options, "--name", "web")).toMatchObject({ name: "web" });
 });
 
 test("a file supplies the spec, and options override it", async () => {
@@ -62,7 +62,7 @@ test("a file supplies the spec, and options override it", async () => {
   const file = join(folder, "web.json");
   const resources = { cpu: 2, memoryMb: 512 };
   writeFileSync(file, JSON.stringify({ name: "web", image: "web:1", resources, replicas: 2 }));
-  const { name, settings } = await wanted(
+  const { name, settings } = await parseRequest(
     "--file",
     file,
     "--cpu",
@@ -84,13 +84,13 @@ test.each([
   [["--replicas", "2"], "expected an image, or --file with one"],
   [["--file", "/nowhere/web.json"], "there is no such file"],
 ])("invalid options are refused before anything is sent: %j", async (args, reason) => {
-  await expect(wanted(...args)).rejects.toThrow(reason);
+  await expect(parseRequest(...args)).rejects.toThrow(reason);
 });
 
 test("--restart never runs a task once, and an unknown policy is refused", async () => {
-  const { settings } = await wanted("migrate:1", "--restart", "never");
+  const { settings } = await parseRequest("migrate:1", "--restart", "never");
   expect(settings).toEqual({ image: "migrate:1", policy: { restart: "never" } });
-  expect(() => wanted("migrate:1", "--restart", "once")).toThrow("always, on-failure, never");
+  expect(() => parseRequest("migrate:1", "--restart", "once")).toThrow("always, on-failure, never");
 });
 
 test("`deploy --help` points to `run` for containers, before its own options", () => {
@@ -98,23 +98,25 @@ test("`deploy --help` points to `run` for containers, before its own options", (
 });
 
 test("volumes and a stop grace period are sent, and a member's own folder is refused", async () => {
-  const { settings } = await wanted("db:1", "--volume", "data:/db", "--stop-grace", "30");
+  const { settings } = await parseRequest("db:1", "--volume", "data:/db", "--stop-grace", "30");
   expect(settings).toMatchObject({
     volumes: [{ name: "data", path: "/db" }],
     policy: { stopGraceMs: 30_000 },
   });
-  expect(() => wanted("db:1", "--volume", "/srv:/db")).toThrow("cannot be mounted");
+  expect(() => parseRequest("db:1", "--volume", "/srv:/db")).toThrow("cannot be mounted");
 });
 
 test("a registry login is read from a variable, because others can read command lines", async () => {
   vi.stubEnv("LOGIN", "ann:pass:word");
   onTestFinished(() => void vi.unstubAllEnvs());
-  const { login, settings } = await wanted("web:1", "--registry-auth", "LOGIN");
+  const { login, settings } = await parseRequest("web:1", "--registry-auth", "LOGIN");
   expect([login, settings]).toEqual([
     { username: "ann", password: "pass:word" },
     { image: "web:1" },
   ]);
-  expect(() => wanted("web:1", "--registry-auth", "ann:secret")).toThrow("the name of a variable");
+  expect(() => parseRequest("web:1", "--registry-auth", "ann:secret")).toThrow(
+    "the name of a variable",
+  );
 });
 
 test.each([
@@ -137,7 +139,7 @@ test.each([
   ],
   ["http://shop.example:80/up", { kind: "http", host: "shop.example", port: 80, path: "/up" }],
 ])("--health %s is parsed", async (text, health) => {
-  expect((await wanted("web:1", "--health", text)).settings.health).toEqual(health);
+  expect((await parseRequest("web:1", "--health", text)).settings.health).toEqual(health);
 });
 
 test.each(["exec:sh -c 'test", "exec:curl localhost || exit 1"])(
@@ -151,6 +153,12 @@ test.each(["exec:sh -c 'test", "exec:curl localhost || exit 1"])(
 );
 
 test("an entrypoint and executable folders are sent", async () => {
-  const { settings } = await wanted("foundry:1", "--entrypoint", "anvil", "--executable", "/tmp");
+  const { settings } = await parseRequest(
+    "foundry:1",
+    "--entrypoint",
+    "anvil",
+    "--executable",
+    "/tmp",
+  );
   expect(settings).toEqual({ image: "foundry:1", entrypoint: ["anvil"], executable: ["/tmp"] });
 });

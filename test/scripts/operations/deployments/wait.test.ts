@@ -18,13 +18,13 @@ const replica = {
 const spec = { replicas: 1, health: { kind: "tcp" }, policy: { restart: "always" } };
 const shop = { spec, generation: 7, image: "shop@sha256:1", waiting: null };
 
-/** @param looks the states that a member shows, in order */
-async function wait(...looks: readonly object[]) {
-  return waitFor(60_000, ...looks);
+/** @param states the states that a member shows, in order */
+async function wait(...states: readonly object[]) {
+  return waitFor(60_000, ...states);
 }
 
-async function waitFor(timeoutMs: number, ...looks: readonly object[]) {
-  const left = looks.map((look) => ({ ...shop, ...look }));
+async function waitFor(timeoutMs: number, ...states: readonly object[]) {
+  const left = states.map((state) => ({ ...shop, ...state }));
   const call = (async () => (left.length > 1 ? left.shift() : left[0])) as unknown;
   const said: string[] = [];
   const say = (line: string) => said.push(line.replace(/^\[.*\] /, ""));
@@ -52,11 +52,11 @@ test("the wait reports each change once, and ends when all replicas are new and 
 
 test("the wait ends at once, with a remedy, if no member has a container engine", async () => {
   const waiting = "no member can: it has no container engine (DOCKER_SOCKET)";
-  const look = { image: null, waiting, replicas: [] };
-  expect((await wait(look, { replicas: [{ ...replica, state: "healthy" }] })).problem).toBe(
+  const state = { image: null, waiting, replicas: [] };
+  expect((await wait(state, { replicas: [{ ...replica, state: "healthy" }] })).problem).toBe(
     waiting,
   );
-  expect(formatAdvice({ ...shop, ...look } as unknown as DeploymentView)).toContain(
+  expect(formatAdvice({ ...shop, ...state } as unknown as DeploymentView)).toContain(
     "compose/workloads.yaml",
   );
 });
@@ -91,9 +91,13 @@ test.each([
 
 test("a timeout reports the failing replica's reason", async () => {
   const failing = { ...replica, state: "unhealthy", reason: "port 80: no answer" };
-  const well = { ...replica, id: "9-1", state: "healthy" };
+  const healthyReplica = { ...replica, id: "9-1", state: "healthy" };
   const { problem } = await waitFor(
-    ...[1, { replicas: [failing, well] }, { replicas: [{ ...replica, state: "starting" }, well] }],
+    ...[
+      1,
+      { replicas: [failing, healthyReplica] },
+      { replicas: [{ ...replica, state: "starting" }, healthyReplica] },
+    ],
   );
   const why = "9-0 at node2: unhealthy, port 80: no answer";
   expect(problem).toBe(`it is not healthy after 0.001 s: ${why}`);
@@ -108,8 +112,8 @@ test.each([
   "the advice for restart: %s, exit code %i and previous image %j contains: %s",
   (restart, exitCode, formerImage, expected) => {
     const replicas = [{ ...replica, state: "exited", exitCode }];
-    const its = { ...shop, name: "shop", spec: { policy: { restart } }, replicas, formerImage };
-    const advice = formatAdvice(its as unknown as DeploymentView);
+    const view = { ...shop, name: "shop", spec: { policy: { restart } }, replicas, formerImage };
+    const advice = formatAdvice(view as unknown as DeploymentView);
     expect(advice).toContain(expected);
     expect(advice).toContain("deployment remove shop");
     expect(advice.includes("rollback")).toBe(formerImage !== null);

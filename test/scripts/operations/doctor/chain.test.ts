@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { type Endpoint, RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { checkChain } from "../../../../scripts/operations/doctor/chain.ts";
 
-type Habits = {
+type EndpointBehaviour = {
   readonly fork?: string;
   readonly newest?: number;
   /** How many seconds its newest block is ahead of this machine's clock. */
@@ -13,8 +13,8 @@ type Habits = {
   readonly forgets?: boolean;
 };
 
-function endpoint(name: string, habits: Habits = {}): Endpoint {
-  const { fork = "a", newest = 200_000, aheadS = -3, calls = 1_000, forgets = false } = habits;
+function endpoint(name: string, behaviour: EndpointBehaviour = {}): Endpoint {
+  const { fork = "a", newest = 200_000, aheadS = -3, calls = 1_000, forgets = false } = behaviour;
   let left = calls;
   const hex = (value: number) => `0x${value.toString(16)}`;
   return {
@@ -34,11 +34,14 @@ function endpoint(name: string, habits: Habits = {}): Endpoint {
   };
 }
 
-const look = async (endpoints: readonly Endpoint[]) =>
+const diagnose = async (endpoints: readonly Endpoint[]) =>
   (await checkChain(endpoints, 2, 0)).map(({ check, result, found }) => [result, check, found]);
 
 test("endpoints that agree pass, even if they lack old states", async () => {
-  const [one, , agreement, clock] = await look([endpoint("a", { forgets: true }), endpoint("b")]);
+  const [one, , agreement, clock] = await diagnose([
+    endpoint("a", { forgets: true }),
+    endpoint("b"),
+  ]);
   expect(one).toEqual(["well", "a", expect.stringMatching(/keeps recent states, which is enough/)]);
   expect(agreement).toEqual(["well", "endpoints", "2 of 2 that answer agree, 2 must"]);
   expect(clock).toEqual(["well", "clock", expect.stringMatching(/^the newest block is \d s old$/)]);
@@ -46,22 +49,22 @@ test("endpoints that agree pass, even if they lack old states", async () => {
 
 test("an endpoint on another fork is a warning, and no agreeing quorum is a failure", async () => {
   const [a, b, other] = [endpoint("a"), endpoint("b"), endpoint("c", { fork: "x" })];
-  expect((await look([a, b, other]))[3]?.[0]).toBe("doubtful");
-  expect((await look([a, other]))[2]).toEqual([
+  expect((await diagnose([a, b, other]))[3]?.[0]).toBe("doubtful");
+  expect((await diagnose([a, other]))[2]).toEqual([
     ...["ill", "endpoints", "1 of 2 that answer agree, 2 must"],
   ]);
 });
 
 test("an endpoint that lags or refuses calls is a warning", async () => {
   const late = endpoint("late", { newest: 199_990 });
-  const [, , agreement] = await look([endpoint("a"), late]);
+  const [, , agreement] = await diagnose([endpoint("a"), late]);
   expect(agreement).toEqual(["doubtful", "endpoints", expect.stringMatching(/10 blocks apart$/)]);
-  const [strict] = await look([endpoint("strict", { calls: 12 }), endpoint("b")]);
+  const [strict] = await diagnose([endpoint("strict", { calls: 12 }), endpoint("b")]);
   expect(strict).toEqual(["doubtful", "strict", expect.stringMatching(/refused 10 of 20 calls/)]);
 });
 
 test("a clock behind the chain's is a failure", async () => {
   const ahead = { aheadS: 60 };
-  const diagnoses = await look([endpoint("a", ahead), endpoint("b", ahead)]);
+  const diagnoses = await diagnose([endpoint("a", ahead), endpoint("b", ahead)]);
   expect(diagnoses.at(-1)).toEqual(["ill", "clock", expect.stringMatching(/^it is \d\d s behind/)]);
 });

@@ -5,7 +5,7 @@ import { checkDatabase } from "../../../../scripts/operations/doctor/database.ts
 import { createServer, findPostgres } from "../../../support/postgres.ts";
 import { freePort } from "../../../support/processes.ts";
 
-async function look(url: string, isBesideNodes = false): Promise<string> {
+async function diagnose(url: string, isBesideNodes = false): Promise<string> {
   const [diagnosis] = await checkDatabase(url, { timeoutMs: 30_000, isBesideNodes });
   return `${diagnosis?.result}: ${diagnosis?.found}`;
 }
@@ -20,21 +20,23 @@ test("a database fails the check if members could not write their mirror there",
   await server.begin();
   await server.query("CREATE USER guest PASSWORD 'hunter2'");
   const guest = server.url.replace("//postgres:", "//guest:");
-  expect(await look(server.url)).toMatch(/^well: .* has none yet$/);
-  expect(await look(guest)).toMatch(/^ill: guest may not write/);
-  expect(await look(server.url.replace("hunter2", "wrong"))).toMatch(
+  expect(await diagnose(server.url)).toMatch(/^well: .* has none yet$/);
+  expect(await diagnose(guest)).toMatch(/^ill: guest may not write/);
+  expect(await diagnose(server.url.replace("hunter2", "wrong"))).toMatch(
     /^ill: .*password authentication failed/,
   );
 
   await server.query(`${layout}; INSERT INTO dstack_cluster.mirror VALUES ('0x1', 42)`);
-  expect(await look(server.url)).toMatch(/^well: 127.0.0.1:\d+ has the mirror up to revision 42$/);
-  expect(await look(guest)).toMatch(/^ill: guest may not write/);
+  expect(await diagnose(server.url)).toMatch(
+    /^well: 127.0.0.1:\d+ has the mirror up to revision 42$/,
+  );
+  expect(await diagnose(guest)).toMatch(/^ill: guest may not write/);
   await server.query("ALTER USER postgres SET default_transaction_read_only = on");
-  expect(await look(server.url)).toMatch(/^ill: .* is read-only$/);
+  expect(await diagnose(server.url)).toMatch(/^ill: .* is read-only$/);
 });
 
 test("an unreachable database is a failure only on the nodes' network", async () => {
   const url = `postgres://user:hunter2@127.0.0.1:${await freePort()}/mirror`;
-  expect(await look(url, true)).toMatch(/^ill: .*ECONNREFUSED/);
-  expect(await look(url)).toMatch(/^doubtful: (?!.*hunter2)/);
+  expect(await diagnose(url, true)).toMatch(/^ill: .*ECONNREFUSED/);
+  expect(await diagnose(url)).toMatch(/^doubtful: (?!.*hunter2)/);
 });

@@ -1,4 +1,4 @@
-/** What `doctor` examines without a deployment. test/cluster has it look at a cluster that runs. */
+/** What `doctor` checks without a deployment. test/cluster runs it against a running cluster. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { main } from "../../../../scripts/commands/doctor/main.ts";

@@ -13,8 +13,8 @@ test("a member that responds with 503 has each of its reasons reported once", as
     const problem = { type: "about:blank", title: "node.unhealthy", status: 503, detail };
     response.end(JSON.stringify(url === "/health" ? problem : { waitingFor, attestation }));
   });
-  const looked = await checkClientEndpoint({ name: "node3", member: { endpoint } }, patienceMs);
-  expect(looked).toMatchObject({
+  const diagnosis = await checkClientEndpoint({ name: "node3", member: { endpoint } }, patienceMs);
+  expect(diagnosis).toMatchObject({
     check: "node3: clients",
     result: "ill",
     found: `${endpoint}/health: status 503, ${detail}; ${attestation}`,

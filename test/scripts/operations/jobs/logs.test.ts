@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { showLog } from "../../../../scripts/operations/jobs/logs.ts";
 import type { Market } from "../../../../scripts/operations/worker/market.ts";
 
-async function followed(parts: (readonly [string, number, number, string])[]) {
+async function followLog(parts: (readonly [string, number, number, string])[]) {
   const ask = async (route: string) => {
     if (route.endsWith("/output")) return { output: "at the end\n" };
     const [status, attempt, from, text] = parts.shift() ?? expect.unreachable();
@@ -18,7 +18,7 @@ async function followed(parts: (readonly [string, number, number, string])[]) {
 }
 
 test("output is followed in whole lines, across gaps and attempts, until there is a result", async () => {
-  const lines = await followed([
+  const lines = await followLog([
     ["open", 0, 0, ""],
     ["running", 1, 0, "one\ntw"],
     ["running", 1, 6, "o\nthr"],
@@ -32,5 +32,5 @@ test("output is followed in whole lines, across gaps and attempts, until there i
 });
 
 test("the result's text is shown if the worker shared no output", async () => {
-  expect(await followed([["confirmed", 1, 0, ""]])).toEqual(["at the end", "(j1 is confirmed)"]);
+  expect(await followLog([["confirmed", 1, 0, ""]])).toEqual(["at the end", "(j1 is confirmed)"]);
 });

@@ -10,14 +10,14 @@ import { temporaryFolder } from "../../../support/folders.ts";
 
 const module = "scripts/commands/demo/words.wasm";
 /** Never used: the command needs no cluster and no chain here. */
-const parts = {} as JobContext;
+const context = {} as JobContext;
 
 test("nothing is paid for a job whose files can't be used", async () => {
   const folder = temporaryFolder();
   const text = join(folder, "words.wat");
   await writeFile(text, "(module)");
-  const tryPost = (its: Partial<JobRequest>) =>
-    postJob(parts, { inputs: [], ...its } as JobRequest, () => expect.unreachable());
+  const tryPost = (overrides: Partial<JobRequest>) =>
+    postJob(context, { inputs: [], ...overrides } as JobRequest, () => expect.unreachable());
   await expect(tryPost({ module: text })).rejects.toThrow(
     `--module ${text}: expected a module of WebAssembly`,
   );

@@ -12,7 +12,7 @@ import type { Market } from "../../../../scripts/operations/worker/market.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 const book = `0x${"b0".repeat(20)}`;
-const shown: JobView = {
+const submittedJob: JobView = {
   id: "c1",
   status: "submitted",
   creator: "0xc",
@@ -26,15 +26,21 @@ const shown: JobView = {
   disputeReason: null,
   chain: { book, closedIn: null },
 };
-const own = new TextEncoder().encode("7");
+const resultBytes = new TextEncoder().encode("7");
 
 /** The contract, which keeps this fee for the job. */
 function chainWith(feeBasisPoints: number): Endpoint {
   const jobOf = AbiFunction.fromAbi(jobBookAbi, "jobOf");
-  const nobody = `0x${"00".repeat(20)}` as const;
-  const job = { creator: nobody, expiresAt: 0n, feeBasisPoints, provider: nobody, token: nobody };
-  const kept = { ...job, escrow: 0n, funding: `0x${"00".repeat(32)}` as const };
-  const call = async () => AbiFunction.encodeResult(jobOf, kept);
+  const zeroAddress = `0x${"00".repeat(20)}` as const;
+  const job = {
+    creator: zeroAddress,
+    expiresAt: 0n,
+    feeBasisPoints,
+    provider: zeroAddress,
+    token: zeroAddress,
+  };
+  const storedJob = { ...job, escrow: 0n, funding: `0x${"00".repeat(32)}` as const };
+  const call = async () => AbiFunction.encodeResult(jobOf, storedJob);
   return { call } as unknown as Endpoint;
 }
 
@@ -50,7 +56,9 @@ function marketWith(job: JobView, output: string | null, file: Uint8Array, rpc =
 }
 
 test("a job shows its worker, its output, and the end of its review period", async () => {
-  const text = formatJob(await inspectJob(marketWith(shown, "7 words\n", own), { id: "c1" }));
+  const text = formatJob(
+    await inspectJob(marketWith(submittedJob, "7 words\n", resultBytes), { id: "c1" }),
+  );
   expect(text.split("\n")).toEqual([
     "c1",
     "state     submitted: look at the result until 2001-09-09T01:46:40.000Z; then it is paid unless you dispute it",
@@ -63,30 +71,34 @@ test("a job shows its worker, its output, and the end of its review period", asy
 });
 
 test("an open job shows which workers are excluded", async () => {
-  const open = { ...shown, status: "open", failedBy: ["0xa", "0xb", "0xa", "0xa"] };
-  const text = formatJob(await inspectJob(marketWith(open, null, own), { id: "c1" }));
+  const open = { ...submittedJob, status: "open", failedBy: ["0xa", "0xb", "0xa", "0xa"] };
+  const text = formatJob(await inspectJob(marketWith(open, null, resultBytes), { id: "c1" }));
   expect(text).toContain("open: it waits for a worker other than 0xa, and can be handed in until");
   const postponed = { ...open, isPostponed: true, after: ["c2"], afterState: "confirmed" };
-  const later = formatJob(await inspectJob(marketWith(postponed, null, own), { id: "c1" }));
+  const later = formatJob(await inspectJob(marketWith(postponed, null, resultBytes), { id: "c1" }));
   expect(later).toContain("open: it waits for c2 to be confirmed, and can");
 });
 
 test("a job without a description is not shown as waiting for a worker", async () => {
-  const bare = { ...shown, status: "open", kind: null };
-  const text = formatJob(await inspectJob(marketWith(bare, null, own), { id: "c1" }));
+  const bare = { ...submittedJob, status: "open", kind: null };
+  const text = formatJob(await inspectJob(marketWith(bare, null, resultBytes), { id: "c1" }));
   expect(text).toContain('no description yet, so no worker can begin; "job cancel c1"');
 });
 
 test("the fee is shown beside the reward", async () => {
   const text = formatJob(
-    await inspectJob(marketWith(shown, null, own, chainWith(150)), { id: "c1" }),
+    await inspectJob(marketWith(submittedJob, null, resultBytes, chainWith(150)), { id: "c1" }),
   );
   expect(text).toMatch(/^reward +0\.5, after a fee of 1\.5 % that votes have set$/m);
 });
 
 test("a disputed job shows the reason, and a finished job shows where the money is", async () => {
-  const textFor = async (its: Partial<JobView>) =>
-    formatJob(await inspectJob(marketWith({ ...shown, ...its }, null, own), { id: "c1" }));
+  const textFor = async (overrides: Partial<JobView>) =>
+    formatJob(
+      await inspectJob(marketWith({ ...submittedJob, ...overrides }, null, resultBytes), {
+        id: "c1",
+      }),
+    );
   const disputed = await textFor({ status: "disputed", disputeReason: "it is empty" });
   expect(disputed).toMatch(/^dispute +it is empty$/m);
   expect(await textFor({ status: "confirmed" })).toContain('"job settle c1" moves the money');
@@ -96,34 +108,34 @@ test("a disputed job shows the reason, and a finished job shows where the money 
 
 test("result files are written only if they match their CIDs", async () => {
   const dir = join(temporaryFolder(), "result");
-  const cid = await computeCid(own);
-  const job = { ...shown, result: [cid] };
+  const cid = await computeCid(resultBytes);
+  const job = { ...submittedJob, result: [cid] };
   const forged = marketWith(job, null, new TextEncoder().encode("8"));
   await expect(inspectJob(forged, { id: "c1", dir })).rejects.toThrow(`in place of ${cid}`);
   expect(await readdir(dir)).toEqual([]);
-  await inspectJob(marketWith(job, null, own), { id: "c1", dir });
+  await inspectJob(marketWith(job, null, resultBytes), { id: "c1", dir });
   expect(await readFile(join(dir, cid), "utf8")).toBe("7");
 });
 
-async function written(name: string, dir: string, byCid = false) {
-  const job = { ...shown, result: [await computeCid(own)], resultNames: [name] };
-  const looked = await inspectJob(marketWith(job, null, own), { id: "c1", dir, byCid });
-  return { text: formatJob(looked), files: (await readdir(dir, { recursive: true })).sort() };
+async function writeResult(name: string, dir: string, byCid = false) {
+  const job = { ...submittedJob, result: [await computeCid(resultBytes)], resultNames: [name] };
+  const inspection = await inspectJob(marketWith(job, null, resultBytes), { id: "c1", dir, byCid });
+  return { text: formatJob(inspection), files: (await readdir(dir, { recursive: true })).sort() };
 }
 
 test("result files are also written under their names, unless the name is hidden or leaves the folder", async () => {
-  const cid = await computeCid(own);
+  const cid = await computeCid(resultBytes);
   const dir = temporaryFolder();
   for (const _ of ["first", "again"]) {
-    const { text, files } = await written("a/b", dir);
+    const { text, files } = await writeResult("a/b", dir);
     expect(files).toEqual(["a", "a/b", cid]);
     expect(text).not.toContain("only by CID");
   }
   expect(await readFile(join(dir, "a/b"), "utf8")).toBe("7");
   for (const name of ["../a", ".git/config"]) {
-    expect((await written(name, temporaryFolder())).files).toEqual([cid]);
+    expect((await writeResult(name, temporaryFolder())).files).toEqual([cid]);
   }
-  expect((await written("a", temporaryFolder(), true)).files).toEqual([cid]);
+  expect((await writeResult("a", temporaryFolder(), true)).files).toEqual([cid]);
 });
 
 test.for(["creator.key", "creator.key/a", "link/a", "dangling", "é".repeat(200)])(
@@ -133,8 +145,8 @@ test.for(["creator.key", "creator.key/a", "link/a", "dangling", "é".repeat(200)
     await writeFile(join(dir, "creator.key"), "mine");
     await symlink(outside, join(dir, "link"));
     await symlink(join(outside, "new"), join(dir, "dangling"));
-    expect((await written(name, dir)).text).toContain(`only by CID  ${name}: `);
-    expect(await readFile(join(dir, await computeCid(own)), "utf8")).toBe("7");
+    expect((await writeResult(name, dir)).text).toContain(`only by CID  ${name}: `);
+    expect(await readFile(join(dir, await computeCid(resultBytes)), "utf8")).toBe("7");
     expect(await readFile(join(dir, "creator.key"), "utf8")).toBe("mine");
     expect(await readdir(outside)).toEqual([]);
   },

@@ -35,8 +35,8 @@ test("a service's tables are copied, unless they are guarded or bound to the old
   const old = await storeWith([...copied, ...bound, `${bills}/1`]);
   const next = await storeWith(["stale"], [`${bills}/`]);
 
-  const [wanted, present] = [await readCarried(old), await readCarried(next)];
-  expect(await copyKeys(next, { etcd: old, keys: wanted }, present.carried)).toEqual([bills]);
+  const [source, present] = [await readCarried(old), await readCarried(next)];
+  expect(await copyKeys(next, { etcd: old, keys: source }, present.carried)).toEqual([bills]);
   const after = await readCarried(next);
   expect(after.carried.map(decodeKey)).toEqual(copied);
   expect([...after.services]).toEqual([]);
@@ -50,10 +50,10 @@ test("a leased key of the target counts as replaced, and loses its lease", async
     await next.ask("kv/put", { key: btoa(key), value: btoa("1"), lease: "7" });
   }
 
-  const wanted = await readCarried(old);
-  const present = findAffectedKeys(await readCarried(next), wanted);
-  expect(findLosses(present, wanted.carried)).toEqual({ deleted: [], replaced: ["a"] });
-  await copyKeys(next, { etcd: old, keys: wanted }, present);
+  const source = await readCarried(old);
+  const present = findAffectedKeys(await readCarried(next), source);
+  expect(findLosses(present, source.carried)).toEqual({ deleted: [], replaced: ["a"] });
+  await copyKeys(next, { etcd: old, keys: source }, present);
   const { carried, leased } = await readCarried(next);
   expect([carried.map(decodeKey), leased.map(decodeKey)]).toEqual([["a"], ["lock"]]);
   for (const etcd of [old, next]) etcd.close();
@@ -61,12 +61,12 @@ test("a leased key of the target counts as replaced, and loses its lease", async
 
 test("clients' values are not kept in memory, and are copied at the revision that was read", async () => {
   const [old, next] = [await storeWith(["a"]), await storeWith([])];
-  const wanted = await readCarried(old);
-  expect(wanted.carried).toMatchObject([{ value: null }]);
+  const source = await readCarried(old);
+  expect(source.carried).toMatchObject([{ value: null }]);
   await old.ask("kv/put", { key: btoa("a"), value: btoa("later") });
-  await copyKeys(next, { etcd: old, keys: wanted }, []);
+  await copyKeys(next, { etcd: old, keys: source }, []);
   const copied = await readCarried(next);
-  expect(copied.carried).toEqual(wanted.carried);
+  expect(copied.carried).toEqual(source.carried);
   expect(copied.hash.digest("hex")).toBe(hash("sha256", `${btoa("a")} ${btoa("1")}\n`));
   for (const etcd of [old, next]) etcd.close();
 });

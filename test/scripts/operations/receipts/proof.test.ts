@@ -7,14 +7,14 @@ import { roster, sampleProof, sampleReceipt } from "../../commands/receipt/sampl
 const [present, absent] = [await sampleProof(counterKey), await sampleProof("none")];
 const held = present.held ?? expect.fail();
 const otherHash = `0x${"12".repeat(32)}` as const;
-const failuresOf = async (given: unknown) => {
-  const { steps } = await verifyProof(JSON.stringify(given), roster);
+const listFailedSteps = async (input: unknown) => {
+  const { steps } = await verifyProof(JSON.stringify(input), roster);
   return steps.filter(({ result }) => result === "failed").map(({ step }) => step);
 };
 
 test("a node's proof verifies, and is distinguished from a receipt", async () => {
-  expect(await failuresOf(present)).toEqual([]);
-  expect(await failuresOf(absent)).toEqual([]);
+  expect(await listFailedSteps(present)).toEqual([]);
+  expect(await listFailedSteps(absent)).toEqual([]);
   expect(isProof(JSON.stringify(present))).toBe(true);
   expect(isProof(JSON.stringify(await sampleReceipt(7)))).toBe(false);
 });
@@ -38,11 +38,11 @@ test.each<readonly [what: string, tampered: unknown, steps: readonly string[]]>(
     ["state", ...signatures],
   ],
   ["fewer than a quorum", await sampleProof(counterKey, [0, 1]), ["quorum"]],
-  ["a repeated signer", twice(present), ["format"]],
+  ["a repeated signer", repeatFirstSigner(present), ["format"]],
 ])("a proof with %s fails at the matching step", async (_what, tampered, steps) => {
-  expect(await failuresOf(tampered)).toEqual(steps);
+  expect(await listFailedSteps(tampered)).toEqual(steps);
 });
 
-function twice({ signatures: [first, ...others], ...proof }: Proof): unknown {
+function repeatFirstSigner({ signatures: [first, ...others], ...proof }: Proof): unknown {
   return { ...proof, signatures: [first, first, ...others] };
 }

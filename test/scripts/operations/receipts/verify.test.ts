@@ -6,20 +6,20 @@ import type { Receipt } from "../../../../node/src/runtime/proofs/receipt.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 import type { SavedRoster } from "../../../../scripts/operations/receipts/roster.ts";
 import { type Verdict, verifyReceipt } from "../../../../scripts/operations/receipts/verify.ts";
-import { addressIn, genesis, walletIn } from "../../../support/signedCheckpoints.ts";
+import { addressForSlot, genesis, walletForSlot } from "../../../support/signedCheckpoints.ts";
 import { roster, sampleReceipt } from "../../commands/receipt/samples.ts";
 
 const receipt = await sampleReceipt(7);
-const check = (given: unknown, against: SavedRoster = roster): Promise<Verdict> =>
-  verifyReceipt(JSON.stringify(given), against);
-const resultsOf = ({ steps }: Verdict) => steps.map(({ step, result }) => `${step}: ${result}`);
-const failuresOf = ({ steps }: Verdict) =>
+const check = (input: unknown, against: SavedRoster = roster): Promise<Verdict> =>
+  verifyReceipt(JSON.stringify(input), against);
+const listResults = ({ steps }: Verdict) => steps.map(({ step, result }) => `${step}: ${result}`);
+const listFailedSteps = ({ steps }: Verdict) =>
   steps.filter(({ result }) => result === "failed").map(({ step }) => step);
 
 test("a node's receipt passes every step", async () => {
   const verdict = await check(receipt);
   expect(verdict.holds).toBe(true);
-  expect(resultsOf(verdict)).toEqual([
+  expect(listResults(verdict)).toEqual([
     "format: ok",
     "cluster: ok",
     "entry: ok",
@@ -48,12 +48,12 @@ const allSignatures = ["signature 0", "signature 1", "signature 5"];
 
 test.each<readonly [what: string, tampered: unknown, steps: readonly string[]]>([
   ["another format", { ...receipt, format: 2 }, ["format"]],
-  ["a field more", { ...receipt, note: "trust me" }, ["format"]],
+  ["an extra field", { ...receipt, note: "trust me" }, ["format"]],
   ["an entry of half a byte", { ...receipt, entry: `${receipt.entry}0` }, ["format"]],
   ["a repeated signer", { ...receipt, signatures: [signatures[0], ...signatures] }, ["format"]],
   ["a list in its place", [receipt], ["format"]],
   ["other values", { ...receipt, entry: `${receipt.entry}31` }, ["entry"]],
-  ["bytes that are no entry", { ...receipt, entry: "0x99" }, ["entry", "Merkle path"]],
+  ["bytes that are not an entry", { ...receipt, entry: "0x99" }, ["entry", "Merkle path"]],
   ["another index", { ...receipt, index: 8 }, ["entry", "Merkle path"]],
   ["an index beyond the log", { ...receipt, index: 31 }, ["entry", "Merkle path"]],
   ["another term", { ...receipt, term: 3 }, ["entry"]],
@@ -88,26 +88,26 @@ test.each<readonly [what: string, tampered: unknown, steps: readonly string[]]>(
     ["signature 1", "quorum"],
   ],
   [
-    "a signature that is none",
+    "an invalid signature",
     withSignature(1, { signature: `0x${"00".repeat(65)}` }),
     ["signature 1", "quorum"],
   ],
   [
     "another wallet",
-    withSignature(2, { wallet: addressIn(2) as `0x${string}` }),
+    withSignature(2, { wallet: addressForSlot(2) as `0x${string}` }),
     ["signature 5", "quorum"],
   ],
   ["another slot", withSignature(2, { slot: 6 }), ["signature 6", "quorum"]],
-  ["a signature less", { ...receipt, signatures: signatures.slice(1) }, ["quorum"]],
+  ["one signature missing", { ...receipt, signatures: signatures.slice(1) }, ["quorum"]],
   ["no signature", { ...receipt, signatures: [] }, ["quorum"]],
 ])("a receipt with %s fails at the matching step", async (_what, tampered, steps) => {
   const verdict = await check(tampered);
   expect(verdict.holds).toBe(false);
-  expect(failuresOf(verdict)).toEqual(steps);
+  expect(listFailedSteps(verdict)).toEqual(steps);
 });
 
 test("text that is not JSON fails the format step", async () => {
-  expect(failuresOf(await verifyReceipt("{", roster))).toEqual(["format"]);
+  expect(listFailedSteps(await verifyReceipt("{", roster))).toEqual(["format"]);
 });
 
 test("changing any single digit fails the receipt", async () => {
@@ -128,11 +128,11 @@ test("changing any single digit fails the receipt", async () => {
 test("no signature counts against a roster with other wallets in its slots", async () => {
   const strangers = roster.members.map((member) => ({
     ...member,
-    wallet: walletIn(member.slot + 100).address as `0x${string}`,
+    wallet: walletForSlot(member.slot + 100).address as `0x${string}`,
   }));
   const verdict = await check(receipt, { ...roster, members: strangers });
-  expect(failuresOf(verdict)).toEqual(["quorum"]);
-  expect(resultsOf(verdict)).toContain("signature 5: ignored");
+  expect(listFailedSteps(verdict)).toEqual(["quorum"]);
+  expect(listResults(verdict)).toContain("signature 5: ignored");
 });
 
 test("a signature of a departed or revoked member is ignored, and does not fail the receipt", async () => {
@@ -140,25 +140,25 @@ test("a signature of a departed or revoked member is ignored, and does not fail 
   const left = { ...roster, members: roster.members.slice(1) };
   const afterwards = await check(signed, left);
   expect(afterwards.holds).toBe(true);
-  expect(resultsOf(afterwards)).toContain("signature 0: ignored");
+  expect(listResults(afterwards)).toContain("signature 0: ignored");
 
   const revoke = (...slots: readonly number[]): SavedRoster => ({
     ...roster,
     members: roster.members.map((one) => ({ ...one, revoked: slots.includes(one.slot) })),
   });
   expect((await check(signed, revoke(0))).holds).toBe(true);
-  expect(failuresOf(await check(signed, revoke(0, 5)))).toEqual(["quorum"]);
+  expect(listFailedSteps(await check(signed, revoke(0, 5)))).toEqual(["quorum"]);
 });
 
 test("a signature fails if its member now has another slot", async () => {
   const moved = roster.members.map((one) => (one.slot === 5 ? { ...one, slot: 4 } : one));
   const verdict = await check(receipt, { ...roster, members: moved });
-  expect(failuresOf(verdict)).toEqual(["signature 5", "quorum"]);
+  expect(listFailedSteps(verdict)).toEqual(["signature 5", "quorum"]);
 });
 
 test('a roster from after a cold start fails the "beginning" step', async () => {
   const later = { ...roster, beginning: otherHash };
-  expect(failuresOf(await check(receipt, later))).toEqual(["beginning"]);
+  expect(listFailedSteps(await check(receipt, later))).toEqual(["beginning"]);
 });
 
 test("a log that continued despite a cold start is named by both beginnings", async () => {
@@ -173,7 +173,7 @@ test("a log that continued despite a cold start is named by both beginnings", as
   expect((await check(signed, later)).holds).toBe(true);
   // The contract never had the beginning of that log: endpoints made it up for a quorum.
   const without = { ...later, formerBeginnings: [] };
-  expect(failuresOf(await check(signed, without))).toEqual(["beginning"]);
+  expect(listFailedSteps(await check(signed, without))).toEqual(["beginning"]);
 });
 
 test("a format 1 roster belongs to a version 1 contract, and verifies what was signed for it", async () => {
@@ -181,7 +181,7 @@ test("a format 1 roster belongs to a version 1 contract, and verifies what was s
   const saved: SavedRoster = { ...fields, format: 1 };
   const signed = await sampleReceipt(7, [0, 1, 2], { contractVersion: 1 });
   expect((await check(signed, saved)).holds).toBe(true);
-  expect(failuresOf(await check(signed))).toEqual([
+  expect(listFailedSteps(await check(signed))).toEqual([
     ...allSignatures.slice(0, 2),
     "signature 2",
     "quorum",
@@ -189,5 +189,5 @@ test("a format 1 roster belongs to a version 1 contract, and verifies what was s
 });
 
 test("no quorum counts before mandate 1", async () => {
-  expect(failuresOf(await check(receipt, { ...roster, mandate: 0 }))).toEqual(["quorum"]);
+  expect(listFailedSteps(await check(receipt, { ...roster, mandate: 0 }))).toEqual(["quorum"]);
 });

@@ -72,18 +72,18 @@ test.each<readonly [string, number]>([
   [`image: \${NODE_IMAGES}`, 0],
   [`image: \${NODE_IMAGE}\nb: \${NODE_IMAGE:?}`, 2],
 ])("a compose file that does not name the image once is refused", (text, count) => {
-  const complaint = `the compose file names \${NODE_IMAGE} ${count} times; expected once`;
-  expect(() => buildTemplate(text, image)).toThrow(complaint);
+  const message = `the compose file names \${NODE_IMAGE} ${count} times; expected once`;
+  expect(() => buildTemplate(text, image)).toThrow(message);
 });
 
 test("a cluster's file equals its release's template, except for the values", () => {
   const values = { ...cluster, PCCS_URL: `https://pccs.example/"$A\${B}'` };
   const file = renderAppCompose(bytes(template), values);
-  const environmentOf = (text: string) =>
+  const readEnvironment = (text: string) =>
     parse(read(text).docker_compose_file).services.node.environment as Record<string, string>;
   // Compose reads `$$` as a plain dollar sign.
   const PCCS_URL = values.PCCS_URL.replaceAll("$", "$$$$");
-  expect(environmentOf(file)).toEqual({ ...environmentOf(template), ...values, PCCS_URL });
+  expect(readEnvironment(file)).toEqual({ ...readEnvironment(template), ...values, PCCS_URL });
   expect({ ...read(file), docker_compose_file: "" }).toEqual({
     ...read(template),
     docker_compose_file: "",
@@ -92,14 +92,14 @@ test("a cluster's file equals its release's template, except for the values", ()
 });
 
 test("the engine's socket is mounted for nodes that run deployments, and for no others", () => {
-  const volumesOf = (values: Readonly<Record<string, string>>): readonly string[] => {
+  const readVolumes = (values: Readonly<Record<string, string>>): readonly string[] => {
     const { docker_compose_file: text } = read(renderAppCompose(bytes(template), values));
     return parse(text).services.node.volumes;
   };
   const socket = "/var/run/docker.sock";
-  expect(volumesOf({ ...cluster, DOCKER_SOCKET: "" })).toEqual(volumesOf(cluster));
-  expect(volumesOf(cluster).join()).not.toContain(socket);
-  expect(volumesOf({ ...cluster, DOCKER_SOCKET: socket })).toContain(`${socket}:${socket}`);
+  expect(readVolumes({ ...cluster, DOCKER_SOCKET: "" })).toEqual(readVolumes(cluster));
+  expect(readVolumes(cluster).join()).not.toContain(socket);
+  expect(readVolumes({ ...cluster, DOCKER_SOCKET: socket })).toContain(`${socket}:${socket}`);
 });
 
 test("the front ports of deployments are published", () => {
@@ -133,31 +133,31 @@ test("a value is refused if a node would refuse it, or if the cluster may not se
 });
 
 test("every variable is in the release's file, or is refused with a reason", () => {
-  const places = variableNames.filter((name) => {
-    const said = findValueProblems({ ...cluster, [name]: "" }).some((one) =>
+  const settable = variableNames.filter((name) => {
+    const isRefused = findValueProblems({ ...cluster, [name]: "" }).some((one) =>
       /own;|fixed by/.test(one),
     );
-    return !said;
+    return !isRefused;
   });
-  for (const name of places) renderAppCompose(bytes(template), { [name]: "x" });
+  for (const name of settable) renderAppCompose(bytes(template), { [name]: "x" });
   expect(() => renderAppCompose(bytes(template), { OTHER: "x" })).toThrow(
     "the release's compose file has no OTHER",
   );
 });
 
 test("quotas and the container's memory limit go into the measured text", () => {
-  const nodeOf = (values: Record<string, string>) => {
+  const readNodeService = (values: Record<string, string>) => {
     expect(findValueProblems({ ...cluster, ...values })).toEqual([]);
     const file = read(renderAppCompose(bytes(template), { ...cluster, ...values }));
     expect(file.allowed_envs).toEqual(hostSettableVariables);
     return parse(file.docker_compose_file).services.node;
   };
   const quotas = { STORE_MEMORY_QUOTA: "300MiB", STORE_DISK_QUOTA: "4GB" };
-  expect(nodeOf({ ...quotas, NODE_MEMORY_LIMIT: "1.5g" })).toMatchObject({
+  expect(readNodeService({ ...quotas, NODE_MEMORY_LIMIT: "1.5g" })).toMatchObject({
     mem_limit: 1_536 * 2 ** 20,
     environment: quotas,
   });
-  expect(nodeOf({ NODE_MEMORY_LIMIT: "" })).not.toHaveProperty("mem_limit");
+  expect(readNodeService({ NODE_MEMORY_LIMIT: "" })).not.toHaveProperty("mem_limit");
 });
 
 test.each([

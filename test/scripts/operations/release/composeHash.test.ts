@@ -7,7 +7,7 @@ import {
 const digest = `sha256:${"ab".repeat(32)}`;
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-function openEndsIn(...lines: readonly string[]): readonly string[] {
+function findUnpinnedInLines(...lines: readonly string[]): readonly string[] {
   return findUnpinnedInputs(bytes(JSON.stringify({ docker_compose_file: lines.join("\n") })));
 }
 
@@ -24,7 +24,7 @@ test("the hash covers bytes: odd whitespace, key order, letters beyond ASCII, no
 
 test("an image with a digest is pinned, however it is written", () => {
   expect(
-    openEndsIn(
+    findUnpinnedInLines(
       "services:",
       `  a: { restart: always, image: 'ghcr.io/x/y:1@${digest}' }`,
       `  b:\r`,
@@ -50,8 +50,8 @@ test.each<readonly [line: string, openEnd: RegExp]>([
   ["    build: .", /^line 2 builds an image: expected image: name@sha256:…, made beforehand$/],
   ["    build:", /^line 2 builds an image/],
   ["  a: { build: . }", /^line 2 builds an image/],
-])("%s is reported", (line, openEnd) => {
-  expect(openEndsIn("services:", line)[0]).toMatch(openEnd);
+])("%s is reported", (line, problem) => {
+  expect(findUnpinnedInLines("services:", line)[0]).toMatch(problem);
 });
 
 test.each<readonly [line: string, names: readonly string[]]>([
@@ -65,10 +65,10 @@ test.each<readonly [line: string, names: readonly string[]]>([
 ])(
   "a variable that %s takes from the host is reported, unless the host may set it",
   (line, names) => {
-    const told = names.map((name) =>
+    const expected = names.map((name) =>
       expect.stringContaining(`line 2 takes ${name} from the envir`),
     );
-    expect(openEndsIn(`image: x/y@${digest}`, line)).toEqual(told);
+    expect(findUnpinnedInLines(`image: x/y@${digest}`, line)).toEqual(expected);
   },
 );
 
@@ -83,7 +83,9 @@ test("variables in allowed_envs that the host must not set are reported", () => 
 });
 
 test("a file that names no image is reported", () => {
-  expect(openEndsIn("services: {}")).toEqual(["it names no image: expected image: name@sha256:…"]);
+  expect(findUnpinnedInLines("services: {}")).toEqual([
+    "it names no image: expected image: name@sha256:…",
+  ]);
   expect(findUnpinnedInputs(bytes('{"runner":"bash"}'))).toEqual([
     "it has no docker_compose_file: expected one; nothing else was checked",
   ]);
@@ -94,6 +96,6 @@ test.each<readonly [string, Uint8Array, RegExp]>([
   ["no object", bytes("[]"), /^it is not an app-compose\.json: expected a JSON object$/],
   ["no UTF-8", new Uint8Array([0x22, 0xff, 0x22]), /^it is not an app-compose\.json: .*utf-8/i],
   ["a byte order mark", bytes("\uFEFF{}"), /^it is not an app-compose\.json: .*JSON/],
-])("%s is refused", (_, file, complaint) => {
-  expect(() => findUnpinnedInputs(file)).toThrow(complaint);
+])("%s is refused", (_, file, message) => {
+  expect(() => findUnpinnedInputs(file)).toThrow(message);
 });

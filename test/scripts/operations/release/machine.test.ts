@@ -33,14 +33,14 @@ beforeAll(async () => {
   record = await recordPlaceholderRelease(folder, "1.0.0");
 });
 
-async function fileOf(text: string): Promise<string> {
+async function writeServicesFile(text: string): Promise<string> {
   const file = join(folder, "further.yaml");
   await writeFile(file, text);
   return file;
 }
 
-async function measured(text: string, others = {}, from = record): Promise<string> {
-  const further = readFurtherServices(await fileOf(text));
+async function renderWithServices(text: string, others = {}, from = record): Promise<string> {
+  const further = readFurtherServices(await writeServicesFile(text));
   return renderReleaseAppCompose(
     { record: from, release: "1.0.0" },
     { ...values, ...others },
@@ -48,14 +48,14 @@ async function measured(text: string, others = {}, from = record): Promise<strin
   );
 }
 
-const composeIn = (text: string) => parse(JSON.parse(text).docker_compose_file);
+const parseCompose = (text: string) => parse(JSON.parse(text).docker_compose_file);
 const serviceWith = (fields: string) => `services: { a: { image: "${image}", ${fields} } }`;
 
 test("PostgreSQL's services share the node's network, and give the host no further variables", async () => {
-  const text = await measured(postgres);
+  const text = await renderWithServices(postgres);
   expect(findUnpinnedInputs(Buffer.from(text))).toEqual([]);
   expect(JSON.parse(text).allowed_envs).toEqual(hostSettableVariables);
-  const { services, volumes } = composeIn(text);
+  const { services, volumes } = parseCompose(text);
   const { machine, ...others } = services;
   expect(Object.keys(others)).toEqual(["node", "connect", "database", "primary"]);
   for (const service of Object.values(others)) {
@@ -69,14 +69,14 @@ test("PostgreSQL's services share the node's network, and give the host no furth
 
   const alone = await renderReleaseAppCompose({ record, release: "1.0.0" }, values, undefined);
   expect(others.node.environment).toEqual({
-    ...composeIn(alone).services.node.environment,
+    ...parseCompose(alone).services.node.environment,
     SHARED_PORTS: "database:5432,database:8008",
     SHARED_PORTS_FILE: "/run/member/member.env",
   });
 });
 
 test("the local file has the machine and the shared ports that CVMs get", async () => {
-  const { machine, node } = composeIn(await measured(postgres)).services;
+  const { machine, node } = parseCompose(await renderWithServices(postgres)).services;
   const local = parse(await readFile("compose/postgres.yaml", "utf8"), { logLevel: "silent" });
   const { image: _, ports: __, ...same } = machine;
   expect(local["x-machine"]).toMatchObject(same);
@@ -87,7 +87,7 @@ test("the local file has the machine and the shared ports that CVMs get", async 
 test("a service's ports are published by the machine, and values stay what Compose reads", async () => {
   const fields = `ports: ["443:8443"], command: "echo $$HOME", configs: [{ source: c, mode: 0440 }]`;
   const text = `name: mine\n${serviceWith(fields)}\nconfigs: { c: { content: no } }`;
-  const { services, configs } = composeIn(await measured(text));
+  const { services, configs } = parseCompose(await renderWithServices(text));
   expect(services.machine.ports).toEqual(["8080:8080", "8181:8181", "443:8443"]);
   expect(services.a).toMatchObject({ command: "echo $$HOME", configs: [{ mode: 0o440 }] });
   expect(configs).toEqual({ c: { content: "no" } });
@@ -103,11 +103,11 @@ test("deploy keeps the services until --no-with, and app-compose makes the same 
   }
   const urls = `RPC_URLS=${values.RPC_URLS}`;
   const alone = await deploy("--kms", contract, "--release", "1.0.0", "--no-gateway", urls);
-  const file = await fileOf(postgres);
+  const file = await writeServicesFile(postgres);
   const first = await deploy("--with", file);
   const output = join(folder, "app-compose.json");
-  const places = ["--record", record, "--output", output, "--with", file];
-  await appCompose([...places, "--release", "1.0.0", urls, `CONTRACT_ADDRESS=${contract}`]);
+  const pathArgs = ["--record", record, "--output", output, "--with", file];
+  await appCompose([...pathArgs, "--release", "1.0.0", urls, `CONTRACT_ADDRESS=${contract}`]);
   expect(await readFile(output, "utf8")).toBe(first);
 
   await rm(file);
@@ -145,16 +145,18 @@ test.each<readonly [text: string, problem: string]>([
   [serviceWith("x-shared-ports: [8080]"), "the node listens there"],
   [serviceWith("x-shared-ports: [1]").replace("a:", "A_:"), "with x-shared-ports, SHARED_PORTS"],
 ])("file %# is refused", async (text, problem) => {
-  await expect(measured(text)).rejects.toThrow(problem);
+  await expect(renderWithServices(text)).rejects.toThrow(problem);
 });
 
 test("only the node gets the engine's socket, and no service may impersonate the node", async () => {
   const engine = { DOCKER_SOCKET: "/var/run/docker.sock" };
-  const { node, ...others } = composeIn(await measured(postgres, engine)).services;
+  const { node, ...others } = parseCompose(await renderWithServices(postgres, engine)).services;
   expect(node.volumes).toContain("/var/run/docker.sock:/var/run/docker.sock");
   expect(JSON.stringify(others)).not.toContain("docker.sock");
   const twin = serviceWith("environment: [DOCKER_SOCKET=/a]");
-  await expect(measured(twin, engine)).rejects.toThrow("finds its own container by this variable");
+  await expect(renderWithServices(twin, engine)).rejects.toThrow(
+    "finds its own container by this variable",
+  );
 });
 
 test("further services are refused with a release that has no connect image", async () => {
@@ -164,5 +166,7 @@ test("further services are refused with a release that has no connect image", as
     earlier,
     releases.map(({ connect: _, ...release }) => release),
   );
-  await expect(measured(postgres, {}, earlier)).rejects.toThrow("has no image of connect");
+  await expect(renderWithServices(postgres, {}, earlier)).rejects.toThrow(
+    "has no image of connect",
+  );
 });

@@ -65,7 +65,7 @@ test.each<readonly [string, readonly Uint8Array[], RegExp]>([
   ["other bytes", [Buffer.from("else"), Buffer.from("x")], /layer0 is neither sha256:\w+ nor comp/],
   ["other bytes, compressed", [gzipSync("else"), gzipSync("x")], /layer0 is sha256:.*; expected/],
   ["one layer of two", layers.slice(1), /^1 layers were saved; expected 2$/],
-])("%s in place of a layer are refused", async (_, blobs, complaint) => {
+])("%s in place of a layer are refused", async (_, blobs, message) => {
   const saved = await save("saved", blobs);
-  await expect(writeLayout(saved, join(folder, "layout"))).rejects.toThrow(complaint);
+  await expect(writeLayout(saved, join(folder, "layout"))).rejects.toThrow(message);
 });

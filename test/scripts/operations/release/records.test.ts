@@ -46,10 +46,7 @@ test("the error for an unknown version lists the recorded ones", () => {
 test.each<readonly [string, string]>([
   ["no JSON", "["],
   ["no list", "{}"],
-  [
-    "a digest that is none",
-    JSON.stringify([{ ...sampleRelease("1.0.0"), imageDigest: "sha256:1" }]),
-  ],
+  ["an invalid digest", JSON.stringify([{ ...sampleRelease("1.0.0"), imageDigest: "sha256:1" }])],
   ["a field of another format", JSON.stringify([{ ...sampleRelease("1.0.0"), note: "x" }])],
 ])("%s is not a record of releases, and is not overwritten", async (_, text) => {
   const file = join(folder, "bad.json");

@@ -11,7 +11,7 @@ import { main } from "../../../../scripts/commands/store/main.ts";
 import { readSaved, writeSaved } from "../../../../scripts/operations/store/file.ts";
 import { planIncrements } from "../../../../scripts/operations/store/legacyCounter.ts";
 import { host, start } from "../../../node/http/wire.ts";
-import { flipBit, openNoting } from "../../../node/storage/sample.ts";
+import { flipBit, openTestJournal } from "../../../node/storage/sample.ts";
 import { encodePut, openDiskMember } from "../../../support/diskMember.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
@@ -112,7 +112,7 @@ test("increments without a key are merged, up to the limit of one call", () => {
   ]);
 });
 
-async function copyOf(commit: string): Promise<string> {
+async function copyReleasedDirectory(commit: string): Promise<string> {
   const node = join(await mkdtemp(join(directory, "copy-")), "node1");
   await cp(join(released, commit), node, { recursive: true });
   return node;
@@ -129,9 +129,9 @@ test.each([
   ["2ec4a629", "00000002.segment", overwrite, /at byte \d+ of .*02.segment/],
   ["2ec4a629", "snapshot", overwrite, /snapshot is damaged/],
   ["d805584", "00000002.segment", overwrite, /at byte \d+ of .*02.segment/],
-])("a directory of %s with a damaged %s is refused", async (commit, file, harm, message) => {
-  const node = await copyOf(commit);
-  await harm(join(node, file));
+])("a directory of %s with a damaged %s is refused", async (commit, file, damage, message) => {
+  const node = await copyReleasedDirectory(commit);
+  await damage(join(node, file));
   await expect(main(["restore", node])).rejects.toThrow(message);
   await expect(main(["save", `${node}.jsonl`, "--from", node])).rejects.toThrow(
     /after revision \d+ are lost; .* --accept-loss/,
@@ -139,7 +139,7 @@ test.each([
 });
 
 test("a missing segment is a loss that has to be accepted, unless another member is intact", async () => {
-  const node = await copyOf("2ec4a629");
+  const node = await copyReleasedDirectory("2ec4a629");
   await Promise.all(["snapshot", "00000001.segment"].map((file) => rm(join(node, file))));
   const save = (name: string, ...more: readonly string[]) =>
     main(["save", `${node}.${name}`, "--from", join(node, ".."), ...more]);
@@ -152,9 +152,9 @@ test("a missing segment is a loss that has to be accepted, unless another member
 test.each(["00000002.segment", "snapshot"])(
   "a damaged %s is still refused after a node has started and moved it aside",
   async (file) => {
-    const node = await copyOf("2ec4a629");
+    const node = await copyReleasedDirectory("2ec4a629");
     await overwrite(join(node, file));
-    await (await openNoting(node)).journal.close();
+    await (await openTestJournal(node)).journal.close();
     await expect(main(["save", `${node}.jsonl`, "--from", node])).rejects.toThrow(
       /has lost data.* --accept-loss/,
     );
@@ -162,7 +162,7 @@ test.each(["00000002.segment", "snapshot"])(
 );
 
 test("one intact directory beside two damaged ones is refused, since it may have lagged", async () => {
-  const node = await copyOf("2ec4a629");
+  const node = await copyReleasedDirectory("2ec4a629");
   for (const name of ["node2", "node3"]) {
     await cp(node, join(node, "..", name), { recursive: true });
     await overwrite(join(node, "..", name, "snapshot"));
@@ -173,7 +173,7 @@ test("one intact directory beside two damaged ones is refused, since it may have
 });
 
 test("a write that a crash cut short does not count as damage", async () => {
-  const node = await copyOf("2ec4a629");
+  const node = await copyReleasedDirectory("2ec4a629");
   const segment = join(node, "00000002.segment");
   await truncate(segment, (await readFile(segment)).length - 5);
   expect(await main(["save", `${node}.jsonl`, "--from", node])).toMatchObject({ exitCode: 0 });
@@ -212,7 +212,7 @@ const inState3 = {
 };
 
 test("a directory whose snapshot is a manifest is saved and restored, and stays unchanged", async () => {
-  const node = await copyOf("state-3");
+  const node = await copyReleasedDirectory("state-3");
   const before = await readFiles(node);
   await main(["save", `${node}.jsonl`, "--from", node]);
   expect(await readValues(`${node}.jsonl`)).toEqual(inState3);
@@ -224,7 +224,7 @@ test("a directory whose snapshot is a manifest is saved and restored, and stays 
 });
 
 test("a damaged value is refused by its key before anything is put, or left out if that is accepted", async () => {
-  const node = await copyOf("state-3");
+  const node = await copyReleasedDirectory("state-3");
   await damageValue(node, "other ");
   const { store } = await startCluster();
   const refusal = /1 key is damaged or missing: "other"; .* --accept-loss/;
@@ -237,20 +237,20 @@ test("a damaged value is refused by its key before anything is put, or left out 
 });
 
 test("a damaged old version of a key does not count as a loss", async () => {
-  const node = await copyOf("state-3");
+  const node = await copyReleasedDirectory("state-3");
   await damageValue(node, "first ");
   await main(["save", `${node}.jsonl`, "--from", node]);
   expect(await readValues(`${node}.jsonl`)).toEqual(inState3);
 });
 
 test("a missing file of the index counts as a damaged snapshot", async () => {
-  const node = await copyOf("state-3");
+  const node = await copyReleasedDirectory("state-3");
   await rm(await findFile(node, ".index"));
   await expect(main(["restore", node])).rejects.toThrow(/snapshot is damaged.* --accept-loss/);
 });
 
 test.each(["files", "log"])("a lost value is taken from another member's %s", async (place) => {
-  const node = await copyOf("2ec4a629");
+  const node = await copyReleasedDirectory("2ec4a629");
   const other = join(node, "../node2");
   await cp(node, other, { recursive: true });
   const [leader, follower] = [await openDiskMember(node), await openDiskMember(other)];

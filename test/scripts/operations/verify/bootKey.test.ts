@@ -8,14 +8,14 @@ import { checkBootKey, type LogClient } from "../../../../scripts/operations/ver
 import type { MembersResponse } from "../../../../scripts/operations/verify/node.ts";
 import { checkRoster } from "../../../../scripts/operations/verify/roster.ts";
 import {
-  addressIn,
-  certificateBy,
-  checkpointOf,
+  addressForSlot,
   cluster,
-  logOf,
+  createCheckpoint,
+  createEntries,
+  createTestReplica,
   recoverCheckpointSigner,
-  replicaIn,
-  rosterIn,
+  rosterForSlots,
+  signCertificate,
 } from "../../../support/signedCheckpoints.ts";
 import {
   membersResponse,
@@ -27,13 +27,13 @@ import {
 } from "../../commands/verify/samples.ts";
 
 const rejoined = bootKey("77".repeat(32));
-const rejoin = { kind: "rejoin", member: addressIn(5), bootKey: rejoined } as const;
-const entries = logOf(2_500, { 1300: rejoin });
+const rejoin = { kind: "rejoin", member: addressForSlot(5), bootKey: rejoined } as const;
+const entries = createEntries(2_500, { 1300: rejoin });
 const member = records[2] as MemberRecord;
 
-async function receiptOf(index: number, signers: readonly number[] = [0, 1]): Promise<Receipt> {
-  const certificate = await certificateBy(signers, checkpointOf(entries, 2_400));
-  const replica = replicaIn({ entries, certificate, roster: rosterIn(slots) });
+async function createReceipt(index: number, signers: readonly number[] = [0, 1]): Promise<Receipt> {
+  const certificate = await signCertificate(signers, createCheckpoint(entries, 2_400));
+  const replica = createTestReplica({ entries, certificate, roster: rosterForSlots(slots) });
   const certificates = createCertificates({
     replica: () => replica,
     recoverCheckpointSigner,
@@ -42,37 +42,38 @@ async function receiptOf(index: number, signers: readonly number[] = [0, 1]): Pr
   return createReceipts(() => replica, certificates).of(index);
 }
 
-const receipt = await receiptOf(1_300);
-const answer = <Value>(value: Value) => ({ kind: "answer", value }) as const;
+const receipt = await createReceipt(1_300);
+const toResponse = <Value>(value: Value) => ({ kind: "answer", value }) as const;
 
-/** A node that shows its log, and returns `given` as the receipt for any index. */
-function nodeWith(given: unknown, firstIndex = 1) {
+/** A node that serves its log, and returns `servedReceipt` for any index. */
+function nodeWith(servedReceipt: unknown, firstIndex = 1) {
   const pages: (readonly [from: number, limit: number])[] = [];
   const node: LogClient = {
     async log(from, limit) {
       pages.push([from, limit]);
-      const shown = entries.slice(Math.max(from, firstIndex) - 1, from - 1 + limit);
-      const page = shown.map(({ index, body }) => {
+      const slice = entries.slice(Math.max(from, firstIndex) - 1, from - 1 + limit);
+      const page = slice.map(({ index, body }) => {
         const content =
           body.kind === "rejoin" ? { member: body.member, bootKey: body.bootKey } : {};
         return { index, kind: body.kind, content };
       });
-      return answer({ entries: page, firstIndex });
+      return toResponse({ entries: page, firstIndex });
     },
-    receipt: async () => (given === null ? { kind: "none", reason: "gone" } : answer(given)),
+    receipt: async () =>
+      servedReceipt === null ? { kind: "none", reason: "gone" } : toResponse(servedReceipt),
   };
   return { node, pages };
 }
 
 async function find(
   quoted: BootKey,
-  { node = nodeWith(receipt).node, rosters = everyone(quoted), of = member } = {},
+  { node = nodeWith(receipt).node, rosters = unanimousRosters(quoted), of = member } = {},
 ) {
   return checkBootKey({ member: of, quoted, cluster: onChain, rosters, lastIndex: 2_500, node });
 }
 
-/** The answers of all three members. */
-const everyone = (key: BootKey): readonly MembersResponse[] =>
+/** The responses of all three members. */
+const unanimousRosters = (key: BootKey): readonly MembersResponse[] =>
   slots.map(() => membersResponse({ 5: key }));
 
 test("the contract's boot key counts while no member knows of another", async () => {
@@ -112,7 +113,7 @@ test("a lying member counts once, however many rows it reports", async () => {
   // The lying member itself passes, because rows of pending nodes are not compared with the contract's members.
   const own = checkRoster(
     liar,
-    { status: answer(statusResponse(0)), members: answer(lie) },
+    { status: toResponse(statusResponse(0)), members: toResponse(lie) },
     onChain,
   );
   expect(own.map(({ result }) => result)).not.toContain("failed");
@@ -123,21 +124,23 @@ test("a lying member counts once, however many rows it reports", async () => {
 });
 
 test("too few responding members are not a quorum, even if they agree", async () => {
-  const failed = await find(sampleBootKey(5), { rosters: everyone(sampleBootKey(5)).slice(1, 2) });
+  const failed = await find(sampleBootKey(5), {
+    rosters: unanimousRosters(sampleBootKey(5)).slice(1, 2),
+  });
   expect(failed).toMatchObject({ result: "failed", expected: "one that 2 members name" });
 });
 
 test("a boot key without a valid receipt is reported as unproven, even if the members agree", async () => {
   const forged = { ...receipt, prevHash: `0x${noHash}` };
-  const few = await receiptOf(1_300, [0]).catch(() => null);
+  const few = await createReceipt(1_300, [0]).catch(() => null);
   expect(few).toBeNull();
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [null, /^not proven: gone; 3 of 3 members/],
     [forged, /^not proven: the receipt of entry 1300 fails at Merkle path; /],
-    [await receiptOf(1_299), /^not proven: entry 1300 names another boot; /],
+    [await createReceipt(1_299), /^not proven: entry 1300 names another boot; /],
   ];
-  for (const [given, reason] of cases) {
-    const { result, actual } = await find(rejoined, { node: nodeWith(given).node });
+  for (const [servedReceipt, reason] of cases) {
+    const { result, actual } = await find(rejoined, { node: nodeWith(servedReceipt).node });
     expect(result).toBe("skipped");
     expect(actual).toMatch(reason);
   }

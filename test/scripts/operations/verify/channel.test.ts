@@ -11,11 +11,11 @@ import { createNodeClient } from "../../../../scripts/operations/verify/node.ts"
 import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
-const [enclave, between] = [await createTlsIdentity("127.0.0.1"), await createTlsIdentity("b")];
-const answer: RequestListener = (_, response) => void response.end("{}");
+const [enclave, interceptor] = [await createTlsIdentity("127.0.0.1"), await createTlsIdentity("b")];
+const respond: RequestListener = (_, response) => void response.end("{}");
 
 /** Starts a server with that key; null: without TLS. */
-async function serve(identity: TlsIdentity | null, listener = answer): Promise<string> {
+async function serve(identity: TlsIdentity | null, listener = respond): Promise<string> {
   const key = identity?.privateKey.export({ type: "pkcs8", format: "pem" }) ?? "";
   const server =
     identity === null
@@ -25,13 +25,16 @@ async function serve(identity: TlsIdentity | null, listener = answer): Promise<s
   return `${identity === null ? "http" : "https"}://127.0.0.1:${port}`;
 }
 
-/** The findings about a member that names `tlsKey`, after an answer from each of these servers. */
-async function found(tlsKey: string, ...identities: readonly (TlsIdentity | null)[]) {
+/** The findings about a member that names `tlsKey`, after a response from each of these servers. */
+async function checkServers(tlsKey: string, ...identities: readonly (TlsIdentity | null)[]) {
   const peers = await Promise.all(
     identities.map(async (identity) => {
-      const line = createNodeClient(await serve(identity), patienceMs);
-      expect(await line.fetchJson(z.object({}), "/status")).toEqual({ kind: "answer", value: {} });
-      return line.peers();
+      const client = createNodeClient(await serve(identity), patienceMs);
+      expect(await client.fetchJson(z.object({}), "/status")).toEqual({
+        kind: "answer",
+        value: {},
+      });
+      return client.peers();
     }),
   );
   return checkChannel(tlsKey, peers.flat());
@@ -40,17 +43,17 @@ async function found(tlsKey: string, ...identities: readonly (TlsIdentity | null
 test("responses over connections with the quoted TLS key pass", async () => {
   const pin = formatPin(enclave.tlsKey);
   expect(pin).toBe(`sha256//${Buffer.from(enclave.tlsKey, "hex").toString("base64")}`);
-  expect(await found(enclave.tlsKey, enclave, enclave)).toMatchObject({
+  expect(await checkServers(enclave.tlsKey, enclave, enclave)).toMatchObject({
     result: "ok",
     actual: pin,
   });
 });
 
 test.each([
-  ["another key", between, formatPin(between.tlsKey)],
+  ["another key", interceptor, formatPin(interceptor.tlsKey)],
   ["no TLS", null, "plain HTTP"],
 ])("a single response with %s fails the check", async (_, other, actual) => {
-  expect(await found(enclave.tlsKey, enclave, other)).toEqual({
+  expect(await checkServers(enclave.tlsKey, enclave, other)).toEqual({
     group: "channel",
     check: "TLS key",
     result: "failed",
@@ -60,12 +63,12 @@ test.each([
 });
 
 test("a quote without a TLS key skips the check, and reports who could change responses", async () => {
-  const plain = await found(noTlsKey, null);
+  const plain = await checkServers(noTlsKey, null);
   expect(plain).toMatchObject({ result: "skipped" });
   expect(plain.actual).toMatch(
     /^not the enclave's own: over plain HTTP, whoever is in between can/,
   );
-  const ordinary = await found(noTlsKey, between);
+  const ordinary = await checkServers(noTlsKey, interceptor);
   expect(ordinary).toMatchObject({ result: "skipped" });
   expect(ordinary.actual).toMatch(
     /: whoever holds the certificate of DNS:b, for which no authority vouches, can change answers$/,
@@ -73,14 +76,14 @@ test("a quote without a TLS key skips the check, and reports who could change re
 });
 
 test("a redirect is not followed, and an endless response is aborted", async () => {
-  const elsewhere = await serve(between);
+  const elsewhere = await serve(interceptor);
   const redirecting = await serve(enclave, (_, response) =>
     response.writeHead(302, { location: elsewhere }).end(),
   );
-  const line = createNodeClient(redirecting, patienceMs);
-  const asked = await line.fetchJson(z.object({}), "/status");
-  expect(asked).toEqual({ kind: "none", reason: "/status: status 302" });
-  expect(line.peers().map((peer) => peer?.key)).toEqual([enclave.tlsKey]);
+  const client = createNodeClient(redirecting, patienceMs);
+  const result = await client.fetchJson(z.object({}), "/status");
+  expect(result).toEqual({ kind: "none", reason: "/status: status 302" });
+  expect(client.peers().map((peer) => peer?.key)).toEqual([enclave.tlsKey]);
 
   const silent = await serve(enclave, (_, response) => void response.write("{"));
   const late = await createNodeClient(silent, 200).fetchJson(z.object({}), "/status");

@@ -7,22 +7,27 @@ import { type Model, readPck } from "../../../../node/src/tee/quote/pck.ts";
 import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
 import { createCollateralSource } from "../../../../scripts/operations/verify/collateral.ts";
 import type { CollateralFault } from "../../../../simulator/src/faults.ts";
-import { hierarchy, model, quoteOf, startPccs } from "../../../node/tee/development.ts";
-import { faultOf } from "../../../support/faults.ts";
+import { createRawQuote, createTestPki, model, startPccs } from "../../../node/tee/development.ts";
+import { catchFault } from "../../../support/faults.ts";
 
 const weekMs = 7 * 86_400_000;
-const pki = await hierarchy();
+const pki = await createTestPki();
 
-async function issued(agoMs: number, faults: readonly CollateralFault[], of: Model = model) {
+async function issueCollateral(
+  agoMs: number,
+  faults: readonly CollateralFault[],
+  of: Model = model,
+) {
   const { state, url } = await startPccs(pki);
   Object.assign(state, { faults, now: new Date(Date.now() - agoMs) });
   return await fetchCollateral(of, { url, timeoutMs: 60_000 });
 }
 
 /** In the week between the two, the platform was found to lack updates. */
-const oldAndNewest = () => Promise.all([issued(weekMs, []), issued(0, ["out-of-date"])]);
+const oldAndNewest = () =>
+  Promise.all([issueCollateral(weekMs, []), issueCollateral(0, ["out-of-date"])]);
 
-const pck = () => readPck(parseQuote(quoteOf(pki)));
+const pck = () => readPck(parseQuote(createRawQuote(pki)));
 const source = (served: readonly Collateral[], pccs?: string) =>
   createCollateralSource({
     pccs,
@@ -44,11 +49,11 @@ test("the newest collateral is used, even if a member serves an older one", asyn
 
 test("collateral that was altered, or is from another authority, is ignored", async () => {
   const [old, newest] = await oldAndNewest();
-  const doctored = { ...newest, tcbInfo: newest.tcbInfo.replace("OutOfDate", "UpToDate") };
-  expect(await source([old, doctored])).toEqual(old);
-  const other = await issued(0, [], { ...model, authority: "processor" });
+  const tampered = { ...newest, tcbInfo: newest.tcbInfo.replace("OutOfDate", "UpToDate") };
+  expect(await source([old, tampered])).toEqual(old);
+  const other = await issueCollateral(0, [], { ...model, authority: "processor" });
   expect((await source([old, other])).pckCrl).toBe(old.pckCrl);
-  expect(await faultOf(source([other, doctored]))).toEqual({
+  expect(await catchFault(source([other, tampered]))).toEqual({
     code: "quote.unverifiable",
     reason: expect.stringContaining("expected --pccs URL"),
   });
@@ -57,5 +62,5 @@ test("collateral that was altered, or is from another authority, is ignored", as
 test("a PCCS that the caller names is used instead of the members", async () => {
   const { state, url } = await startPccs(pki);
   state.faults = ["tcb-revoked"];
-  expect((await source([await issued(0, [])], url)).tcbInfo).toContain("Revoked");
+  expect((await source([await issueCollateral(0, [])], url)).tcbInfo).toContain("Revoked");
 });

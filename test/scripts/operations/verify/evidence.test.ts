@@ -17,7 +17,7 @@ import type {
 } from "../../../../scripts/operations/verify/evidenceTypes.ts";
 import { groups } from "../../../../scripts/operations/verify/finding.ts";
 import { attestationSchema } from "../../../../scripts/operations/verify/node.ts";
-import { proverOf } from "../../../node/tee/support.ts";
+import { createTestProver } from "../../../node/tee/support.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
 import {
   admissionOf,
@@ -35,7 +35,7 @@ let enclave: Enclave;
 let other: Enclave;
 let chain: ReturnType<typeof chainOf>;
 let root: Certificate;
-let answer: Attestation;
+let response: Attestation;
 let collateral: Collateral;
 
 beforeAll(async () => {
@@ -46,35 +46,35 @@ beforeAll(async () => {
     openSimulatedEnclave(simulator),
     openSimulatedEnclave(simulator, 1),
   ]);
-  answer = await attestation(enclave, chain, { simulator });
-  collateral = collateralIn(answer);
+  response = await attestation(enclave, chain, { simulator });
+  collateral = parseCollateral(response);
 });
 afterAll(() => simulator.stop());
 
 /** The collateral as the verifier reads it. */
-function collateralIn(given: Attestation): Collateral {
-  return attestationSchema.parse(given).collateral ?? expect.unreachable("no collateral");
+function parseCollateral(input: Attestation): Collateral {
+  return attestationSchema.parse(input).collateral ?? expect.unreachable("no collateral");
 }
 
 type Change = Parameters<typeof createAttestationPolicy>[2];
 
-async function judge(given: Partial<PresentedEvidence> = {}, change: Change = {}) {
+async function judge(input: Partial<PresentedEvidence> = {}, change: Change = {}) {
   const standards = await createAttestationPolicy(chain, { root, collateral }, change);
-  return appraise({ ...toPresentedEvidence(enclave, answer), ...given }, standards);
+  return appraise({ ...toPresentedEvidence(enclave, response), ...input }, standards);
 }
 
-async function failuresOf(given: Partial<PresentedEvidence>, change: Change = {}) {
-  const { findings } = await judge(given, change);
+async function listFailures(input: Partial<PresentedEvidence>, change: Change = {}) {
+  const { findings } = await judge(input, change);
   return findings.filter(({ result }) => result === "failed");
 }
 
-const named = (findings: readonly { group: string; check: string }[]) =>
+const toCheckNames = (findings: readonly { group: string; check: string }[]) =>
   findings.map(({ group, check }) => `${group}: ${check}`);
 
 test("a member's own response passes every check", async () => {
   const { findings, proof, ownRoot } = await judge();
   expect(findings.filter(({ result }) => result !== "ok")).toEqual([]);
-  expect(proof).toMatchObject({ quote: answer.quote, bootKey: answer.bootKey });
+  expect(proof).toMatchObject({ quote: response.quote, bootKey: response.bootKey });
   expect(ownRoot).toBe("Simulated SGX Root CA");
   const asked = new Set(findings.map(({ group }) => group));
   expect(groups.filter((group) => !asked.has(group))).toEqual(["channel", "same log root"]);
@@ -107,17 +107,17 @@ test("every check is in the expected group", async () => {
   expect(of("measurements")).toContain("compose hash");
 });
 
-const refused: readonly (readonly [string, Partial<Admission>, string])[] = [
+const admissionCases: readonly (readonly [string, Partial<Admission>, string])[] = [
   ["compose hash", { composeHashAllowed: false }, "measurements: compose hash"],
   ["device", { deviceAllowed: false }, "chain of trust: device"],
   ["OS image", { osImagesRestricted: true, osImageAllowed: false }, "measurements: OS image"],
   ["app", { appId: "ab".repeat(20) }, "measurements: app id"],
   ["KMS root", { kmsRoot: memberId(`0x${"ab".repeat(20)}`) }, "roster: KMS root"],
 ];
-test.each(refused)(
+test.each(admissionCases)(
   "a %s that the contract does not allow fails alone",
   async (_, admission, name) => {
-    const failures = named(await failuresOf({}, { admission }));
+    const failures = toCheckNames(await listFailures({}, { admission }));
     // The KMS's signature covers the app id.
     const also = name.endsWith("app id") ? ["roster: KMS root"] : [];
     expect(failures).toEqual([name, ...also]);
@@ -128,7 +128,7 @@ test.each(refused)(
 const later = (number: bigint) => ({ number, hash: "0x", timestampMs: Number(number) * 2_000 });
 const laterBlockAt = async (number: bigint) => (await chain.blockAt(number)) ?? later(number);
 
-const held: readonly (readonly [string, () => Partial<AttestationPolicy>, string])[] = [
+const policyCases: readonly (readonly [string, () => Partial<AttestationPolicy>, string])[] = [
   ["an unknown block", () => ({ blockAt: async () => null }), "freshness: block"],
   [
     "a block that later ones have replaced for too long",
@@ -152,8 +152,8 @@ const held: readonly (readonly [string, () => Partial<AttestationPolicy>, string
     "roster: report data",
   ],
 ];
-test.each(held)("%s fails, and is named", async (_, change, name) => {
-  const failures = named(await failuresOf({}, change()));
+test.each(policyCases)("%s fails, and is named", async (_, change, name) => {
+  const failures = toCheckNames(await listFailures({}, change()));
   // If the signature covers something else, it cannot be verified either.
   const also = name === "roster: report data" ? ["roster: wallet signature"] : [];
   expect(failures).toEqual([name, ...also]);
@@ -162,7 +162,7 @@ test.each(held)("%s fails, and is named", async (_, change, name) => {
 test("the compose hash that the caller names passes", async () => {
   const { composeHash } = simulator;
   const composeHashes = ["ab".repeat(32), composeHash];
-  expect(await failuresOf({}, { composeHashes })).toEqual([]);
+  expect(await listFailures({}, { composeHashes })).toEqual([]);
 });
 
 test("OS images are compared with the caller's measurements", async () => {
@@ -173,7 +173,9 @@ test("OS images are compared with the caller's measurements", async () => {
     rtmr2: "00".repeat(48),
   };
   const policy = { tcbStatusesAllowed: ["UpToDate"], osMeasurements: [image] };
-  expect(named(await failuresOf({}, { policy }))).toEqual(["measurements: OS measurements"]);
+  expect(toCheckNames(await listFailures({}, { policy }))).toEqual([
+    "measurements: OS measurements",
+  ]);
 });
 
 test("a boot of another contract does not pass by naming that contract in its response", async () => {
@@ -181,20 +183,20 @@ test("a boot of another contract does not pass by naming that contract in its re
   const present = createPresenter({
     cluster: elsewhere,
     enclave,
-    prove: proverOf(enclave, chain, elsewhere),
+    prove: createTestProver(enclave, chain, elsewhere),
     collateralFor: async () => collateral,
     ownCheckpoints: () => [],
   });
   const honest = await present(nonce);
   const failures = ["roster: report data", "roster: wallet signature"];
-  expect(named(await failuresOf({ answer: honest }))).toEqual(failures);
+  expect(toCheckNames(await listFailures({ answer: honest }))).toEqual(failures);
   // The host's proxy adds two members to the JSON. The schema accepts unknown members.
   const lying = attestationSchema.parse({ ...honest, ...elsewhere });
-  expect(named(await failuresOf({ answer: lying }))).toEqual(failures);
+  expect(toCheckNames(await listFailures({ answer: lying }))).toEqual(failures);
 });
 
 test("a response to another nonce fails the freshness check", async () => {
-  const failures = await failuresOf({ nonce: "5b".repeat(32) });
+  const failures = await listFailures({ nonce: "5b".repeat(32) });
   expect(failures).toEqual([
     {
       group: "freshness",
@@ -207,7 +209,7 @@ test("a response to another nonce fails the freshness check", async () => {
 });
 
 test("another member's response does not pass for this member", async () => {
-  const failures = named(await failuresOf({ answer: await attestation(other, chain) }));
+  const failures = toCheckNames(await listFailures({ answer: await attestation(other, chain) }));
   expect(failures).toEqual([
     "roster: instance id",
     "roster: wallet",
@@ -217,37 +219,41 @@ test("another member's response does not pass for this member", async () => {
 });
 
 test("a boot key that differs from the quoted one fails", async () => {
-  const failures = named(await failuresOf({ answer: { ...answer, bootKey: "ab".repeat(32) } }));
+  const failures = toCheckNames(
+    await listFailures({ answer: { ...response, bootKey: "ab".repeat(32) } }),
+  );
   expect(failures).toEqual(["roster: report data", "roster: wallet signature"]);
 });
 
 test("another wallet's signature fails", async () => {
   const { signature } = await attestation(other, chain);
-  const failures = named(await failuresOf({ answer: { ...answer, signature } }));
+  const failures = toCheckNames(await listFailures({ answer: { ...response, signature } }));
   expect(failures).toEqual(["roster: wallet signature"]);
 });
 
 test("another instance's key proof fails", async () => {
   const { keyProof } = await attestation(other, chain);
-  const failures = named(await failuresOf({ answer: { ...answer, keyProof } }));
+  const failures = toCheckNames(await listFailures({ answer: { ...response, keyProof } }));
   expect(failures).toEqual(["roster: derived key", "roster: app key"]);
 });
 
 test("an event log that does not replay fails", async () => {
-  const log = JSON.parse(answer.eventLog) as { event: string; event_payload: string }[];
+  const log = JSON.parse(response.eventLog) as { event: string; event_payload: string }[];
   const changed = log.map((event) =>
     event.event === "key-provider" ? { ...event, event_payload: "00" } : event,
   );
-  const failures = await failuresOf({ answer: { ...answer, eventLog: JSON.stringify(changed) } });
-  expect(named(failures)).toEqual(["measurements: event log, RTMR3"]);
+  const failures = await listFailures({
+    answer: { ...response, eventLog: JSON.stringify(changed) },
+  });
+  expect(toCheckNames(failures)).toEqual(["measurements: event log, RTMR3"]);
 });
 
-test.each<readonly [string, (given: Attestation) => unknown]>([
+test.each<readonly [string, (input: Attestation) => unknown]>([
   ["a field that is missing", ({ signature: _, ...rest }) => rest],
-  ["a quote that is cut short", (given) => ({ ...given, quote: given.quote.slice(0, 1_000) })],
-  ["an event log that is none", (given) => ({ ...given, eventLog: "{}" })],
+  ["a quote that is cut short", (input) => ({ ...input, quote: input.quote.slice(0, 1_000) })],
+  ["an invalid event log", (input) => ({ ...input, eventLog: "{}" })],
 ])("%s leaves nothing to check", async (_, change) => {
-  const { findings, proof } = await judge({ answer: change(answer) });
+  const { findings, proof } = await judge({ answer: change(response) });
   expect(proof).toBeNull();
   expect(findings.map(({ check, result }) => `${check}: ${result}`)).toEqual([
     "attestation: failed",
@@ -269,14 +275,14 @@ test("the chain of trust fails, and the TCB status is skipped, without the simul
       },
     },
   );
-  const unsound = findings.filter(({ result }) => result !== "ok");
-  expect(unsound.map(({ check, result }) => `${check}: ${result}`)).toEqual([
+  const notOk = findings.filter(({ result }) => result !== "ok");
+  expect(notOk.map(({ check, result }) => `${check}: ${result}`)).toEqual([
     "chain of trust: failed",
     "TCB status: skipped",
     "TCB status by contract: skipped",
   ]);
-  expect(unsound[0]?.expected).toMatch(/"Intel SGX Root CA" vouches for/);
-  expect(unsound[0]?.actual).toMatch(/ends in "Simulated SGX Root CA"/);
+  expect(notOk[0]?.expected).toMatch(/"Intel SGX Root CA" vouches for/);
+  expect(notOk[0]?.actual).toMatch(/ends in "Simulated SGX Root CA"/);
   // No collateral is requested for platforms whose certificates have another root.
   expect(asked).toEqual([]);
 });
@@ -292,8 +298,8 @@ test("collateral that is unavailable, or from another root, leaves the chain of 
   );
   const broken = { ...collateral, tcbInfo: collateral.tcbInfo.replace("UpToDate", "OutOfDate") };
   for (const { findings } of [without, await judge({}, { collateralFor: async () => broken })]) {
-    const unsound = findings.filter(({ result }) => result !== "ok");
-    expect(unsound.map(({ check, result }) => `${check}: ${result}`)).toEqual([
+    const notOk = findings.filter(({ result }) => result !== "ok");
+    expect(notOk.map(({ check, result }) => `${check}: ${result}`)).toEqual([
       "collateral: failed",
       "chain of trust: skipped",
       "TCB status: skipped",
@@ -304,16 +310,16 @@ test("collateral that is unavailable, or from another root, leaves the chain of 
 
 test("collateral expires by the time that the caller gives", async () => {
   const nowMs = Date.now() + 31 * 86_400_000;
-  expect(named(await failuresOf({}, { nowMs }))).toEqual(["chain of trust: collateral"]);
+  expect(toCheckNames(await listFailures({}, { nowMs }))).toEqual(["chain of trust: collateral"]);
 });
 
 test("a platform that lacks updates fails at its TCB status alone", async () => {
   await simulator.setFaults(["out-of-date"]);
-  const served = collateralIn(await attestation(enclave, chain, { simulator }));
+  const served = parseCollateral(await attestation(enclave, chain, { simulator }));
   await simulator.setFaults([]);
   const admission = { tcbUpToDateRequired: true };
-  const failures = await failuresOf({}, { admission, collateralFor: async () => served });
-  expect(named(failures)).toEqual([
+  const failures = await listFailures({}, { admission, collateralFor: async () => served });
+  expect(toCheckNames(failures)).toEqual([
     "chain of trust: TCB status",
     "chain of trust: TCB status by contract",
   ]);
@@ -325,7 +331,7 @@ test("a debug machine fails", async () => {
   try {
     const own = await openSimulatedEnclave(debuggable);
     const asked = toPresentedEvidence(own, await attestation(own, chain));
-    expect(named(await failuresOf(asked))).toContain("chain of trust: debug attribute");
+    expect(toCheckNames(await listFailures(asked))).toContain("chain of trust: debug attribute");
   } finally {
     await debuggable.stop();
   }

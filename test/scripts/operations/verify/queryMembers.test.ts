@@ -5,14 +5,14 @@ import { serveHttp } from "../../../support/servers.ts";
 import { onChain, records } from "../../commands/verify/samples.ts";
 
 test("a member cannot make the verifier request other paths or hosts", async () => {
-  const inside: (string | undefined)[] = [];
+  const redirectedRequests: (string | undefined)[] = [];
   const elsewhere = await serveHttp(({ url }, response) => {
-    inside.push(url);
+    redirectedRequests.push(url);
     response.end("{}");
   });
-  const asked: string[] = [];
+  const requests: string[] = [];
   const member = await serveHttp(({ method, url = "" }, response) => {
-    asked.push(`${method} ${url.replace(/=.*/, "=")}`);
+    requests.push(`${method} ${url.replace(/=.*/, "=")}`);
     response.writeHead(307, { location: `${elsewhere}/admin/shutdown` }).end();
   });
   // The member may not choose a path either.
@@ -22,8 +22,8 @@ test("a member cannot make the verifier request other paths or hosts", async () 
     { nodeUrl: null, timeoutMs: patienceMs },
   );
   expect(subjects.map(({ attestation }) => attestation.kind)).toEqual(["none"]);
-  expect(asked.sort()).toEqual(["GET /attestation?nonce=", "GET /members", "GET /status"]);
-  expect(inside).toEqual([]);
+  expect(requests.sort()).toEqual(["GET /attestation?nonce=", "GET /members", "GET /status"]);
+  expect(redirectedRequests).toEqual([]);
 });
 
 test("a member that responds with a protocol upgrade does not block the verifier", async () => {

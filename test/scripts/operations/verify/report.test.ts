@@ -11,39 +11,41 @@ import {
   type Report,
   reportToJson,
 } from "../../../../scripts/operations/verify/report.ts";
-import { addressIn } from "../../../support/signedCheckpoints.ts";
+import { addressForSlot } from "../../../support/signedCheckpoints.ts";
 import { onChain, records, slots } from "../../commands/verify/samples.ts";
 
-const sound = [
+const passingFindings = [
   ok("chain of trust", "chain of trust", 'signed, up to "Intel SGX Root CA"'),
   ok("measurements", "event log, RTMR3", "ab".repeat(48)),
   ok("freshness", "nonce", "5a".repeat(32)),
   skipped("same log root", "contract's anchor", "it showed no checkpoint there"),
 ];
-const unsound = [
+const failingFindings = [
   failed("chain of trust", "chain of trust", { expected: "a root", actual: "another" }),
-  ...sound.slice(1),
+  ...passingFindings.slice(1),
 ];
-const own = "Intel SGX Root CA";
+const rootName = "Intel SGX Root CA";
 
 const passing = records.map(
   ({ slot, id, endpoint }): MemberVerdict => ({
     slot,
     wallet: id,
     endpoint,
-    findings: sound,
+    findings: passingFindings,
     answers: true,
     passes: true,
     pin: null,
-    ownRoot: own,
+    ownRoot: rootName,
   }),
 );
 const withFailures = (...failing: readonly number[]) =>
   passing.map((member) =>
-    failing.includes(member.slot) ? { ...member, passes: false, findings: unsound } : member,
+    failing.includes(member.slot)
+      ? { ...member, passes: false, findings: failingFindings }
+      : member,
   );
 
-function reportOf(change: Partial<Verdict> = {}, quorumIsEnough = false): Report {
+function createReport(change: Partial<Verdict> = {}, quorumIsEnough = false): Report {
   const members = change.members ?? passing;
   return {
     verdict: {
@@ -73,10 +75,10 @@ function reportOf(change: Partial<Verdict> = {}, quorumIsEnough = false): Report
 }
 
 test("a cluster whose members all pass is verified", () => {
-  const report = reportOf();
+  const report = createReport();
   expect(isAccepted(report)).toBe(true);
   const lines = formatReport(report).split("\n");
-  expect(lines).toContain(`token-2, leader: ${addressIn(1)} at http://10.0.0.2:8080: ok`);
+  expect(lines).toContain(`token-2, leader: ${addressForSlot(1)} at http://10.0.0.2:8080: ok`);
   expect(lines.at(-1)).toBe("Verified: all 3 members pass.");
   expect(formatReport(report)).toMatch(
     /^root +"Intel SGX Root CA" \(SHA-256 44a0196b2b99f889b8e149e9/m,
@@ -84,7 +86,7 @@ test("a cluster whose members all pass is verified", () => {
 });
 
 test("a passing member takes one line, and a failing member lists its failures", () => {
-  const lines = formatReport(reportOf({ members: withFailures(5) })).split("\n");
+  const lines = formatReport(createReport({ members: withFailures(5) })).split("\n");
   const from = lines.findIndex((line) => line.startsWith("token-"));
   expect(lines.slice(from, -1)).toEqual([
     expect.stringMatching(/^token-1: .* ok$/),
@@ -101,7 +103,7 @@ test("an unreachable member shows the reason, and no checks", () => {
   const members = passing.map((member) =>
     member.slot === 5 ? { ...member, answers: false, passes: false, findings } : member,
   );
-  const lines = formatReport(reportOf({ members })).split("\n");
+  const lines = formatReport(createReport({ members })).split("\n");
   expect(lines.slice(-3)).toEqual([
     "  does not answer: is it running? (/attestation: refused)",
     "",
@@ -110,10 +112,10 @@ test("an unreachable member shows the reason, and no checks", () => {
 });
 
 test("members are shown by the names of their tokens", () => {
-  const { place, ...report } = reportOf({ members: withFailures(5) });
+  const { place, ...report } = createReport({ members: withFailures(5) });
   const nodeNames = new Map([
-    [addressIn(1), "node3"],
-    [addressIn(5), "node1"],
+    [addressForSlot(1), "node3"],
+    [addressForSlot(5), "node1"],
   ]);
   const named = { ...report, place: { ...place, nodeNames } };
   expect(formatReport(named)).toMatch(/^token-1: .*^node3, leader: .*^node1: /ms);
@@ -124,7 +126,7 @@ test("members are shown by the names of their tokens", () => {
 });
 
 test("a verbose table shows details where they are useful", () => {
-  const table = formatReport({ ...reportOf({ members: withFailures(5) }), isVerbose: true });
+  const table = formatReport({ ...createReport({ members: withFailures(5) }), isVerbose: true });
   expect(table).toMatch(/^ {2}measurements {4}event log, RTMR3 +ok$/m);
   expect(table).toMatch(/^ {2}freshness {7}nonce +ok +(5a){32}$/m);
   expect(table).toMatch(
@@ -136,57 +138,61 @@ test("a verbose table shows details where they are useful", () => {
 test("one failing member fails the cluster, unless a quorum is enough", () => {
   const members = withFailures(5);
   const failure = "2 of 3 members pass; token-6 fails at chain of trust.";
-  expect(isAccepted(reportOf({ members }))).toBe(false);
-  expect(formatReport(reportOf({ members }))).toMatch(new RegExp(`NOT verified: ${failure}$`));
-  expect(isAccepted(reportOf({ members }, true))).toBe(true);
-  expect(formatReport(reportOf({ members }, true))).toMatch(
+  expect(isAccepted(createReport({ members }))).toBe(false);
+  expect(formatReport(createReport({ members }))).toMatch(new RegExp(`NOT verified: ${failure}$`));
+  expect(isAccepted(createReport({ members }, true))).toBe(true);
+  expect(formatReport(createReport({ members }, true))).toMatch(
     new RegExp(`\\nVerified by a quorum of 2: ${failure}$`),
   );
-  expect(isAccepted(reportOf({ members: withFailures(0, 5) }, true))).toBe(false);
+  expect(isAccepted(createReport({ members: withFailures(0, 5) }, true))).toBe(false);
 });
 
 test("a fork fails the cluster, even if a quorum would be enough", () => {
-  const word = (root: string) => ({
-    wallet: addressIn(5),
+  const signedCheckpoint = (root: string) => ({
+    wallet: addressForSlot(5),
     checkpoint: { beginning: "be", index: 9, logRoot: root, stateHash: "55" },
     signature: `0xsigned${root}`,
   });
-  const forks = [{ beginning: "be", index: 9, words: [word("aa"), word("bb")] }];
-  const report = reportOf({ logs: { forks, common: null, laggards: [] } as never }, true);
+  const forks = [
+    { beginning: "be", index: 9, words: [signedCheckpoint("aa"), signedCheckpoint("bb")] },
+  ];
+  const report = createReport({ logs: { forks, common: null, laggards: [] } as never }, true);
   expect(isAccepted(report)).toBe(false);
   const table = formatReport(report);
   expect(table).toContain(
     "Two logs: different checkpoints were signed at index 9 of beginning be.",
   );
   for (const root of ["aa", "bb"]) {
-    expect(table).toContain(`${addressIn(5)} signed root ${root}, state 55: 0xsigned${root}`);
+    expect(table).toContain(`${addressForSlot(5)} signed root ${root}, state 55: 0xsigned${root}`);
   }
   expect(table).toMatch(/NOT verified: 3 of 3 members pass; two logs were signed\.$/);
 });
 
 test("a cluster before mandate 1, or without members, is not verified", () => {
   const cluster = { ...onChain, view: { ...onChain.view, mandate: mandate(0) } };
-  expect(isAccepted(reportOf({ cluster }))).toBe(false);
-  expect(formatReport(reportOf({ cluster }))).toMatch(
+  expect(isAccepted(createReport({ cluster }))).toBe(false);
+  expect(formatReport(createReport({ cluster }))).toMatch(
     /; the contract's mandate 1 has not begun\.$/,
   );
-  expect(isAccepted(reportOf({ members: [] }))).toBe(false);
+  expect(isAccepted(createReport({ members: [] }))).toBe(false);
 });
 
 test("the given node must pass, even if all members do", () => {
   const endpoint = "http://elsewhere:8080";
   const reason = "it answers for a stranger";
-  const unknown = reportOf({ given: { endpoint, reason } }, true);
+  const unknown = createReport({ given: { endpoint, reason } }, true);
   expect(isAccepted(unknown)).toBe(false);
   expect(formatReport(unknown)).toContain(`given: ${endpoint}: FAIL, ${reason}`);
   const [member] = passing;
   if (member === undefined) expect.unreachable();
-  const known = reportOf({ given: { ...member, endpoint } });
+  const known = createReport({ given: { ...member, endpoint } });
   expect(isAccepted(known)).toBe(true);
   expect(formatReport(known)).toContain(
-    `given, not the endpoint that the contract lists, token-1: ${addressIn(0)} at ${endpoint}: ok`,
+    `given, not the endpoint that the contract lists, token-1: ${addressForSlot(0)} at ${endpoint}: ok`,
   );
-  const failing = reportOf({ given: { ...member, endpoint, passes: false, findings: unsound } });
+  const failing = createReport({
+    given: { ...member, endpoint, passes: false, findings: failingFindings },
+  });
   expect(isAccepted(failing)).toBe(false);
   expect(formatReport(failing)).toMatch(
     /NOT verified: 3 of 3 members pass; given: http:\/\/elsewhere:8080\.$/,
@@ -195,21 +201,21 @@ test("the given node must pass, even if all members do", () => {
 
 test("pinning a TLS key is suggested only for a passing member of a verified cluster", () => {
   const members = passing.map((member) => ({ ...member, pin: `sha256//${member.slot}` }));
-  const report = reportOf({ members });
+  const report = createReport({ members });
   expect(formatReport(report)).toContain(
     "  curl -k --pinnedpubkey 'sha256//0' http://10.0.0.1:8080/st",
   );
   const unpinned = { ...report, place: { ...report.place, pinned: false } };
   expect(formatReport(unpinned)).not.toContain("--pinnedpubkey");
   const failing = members.map((member, at) => ({ ...member, passes: at > 0 }));
-  expect(formatReport(reportOf({ members: failing }))).not.toContain("--pinnedpubkey");
-  expect(formatReport(reportOf({ members: failing }, true))).toContain("'sha256//1'");
+  expect(formatReport(createReport({ members: failing }))).not.toContain("--pinnedpubkey");
+  expect(formatReport(createReport({ members: failing }, true))).toContain("'sha256//1'");
 });
 
 test("a cluster is not verified against a contract that only the node names", () => {
   const nodeUrl = "http://10.0.0.1:8080";
   for (const members of [passing, withFailures(5)]) {
-    const { place, ...report } = reportOf({ members }, true);
+    const { place, ...report } = createReport({ members }, true);
     const unpinned = { ...report, place: { ...place, pinned: false, nodeUrl } };
     expect(isAccepted(unpinned)).toBe(false);
     expect(reportToJson(unpinned)).toMatchObject({ verified: false });
@@ -220,9 +226,9 @@ test("a cluster is not verified against a contract that only the node names", ()
 });
 
 test("the report shows an unpinned contract, a root that is not Intel's, and lagging members", () => {
-  const { place, trust, ...report } = reportOf({
+  const { place, trust, ...report } = createReport({
     members: passing.map((member) => ({ ...member, ownRoot: "Simulated SGX Root CA" })),
-    logs: { forks: [], common: null, laggards: [addressIn(5)] },
+    logs: { forks: [], common: null, laggards: [addressForSlot(5)] },
   });
   const table = formatReport({
     ...report,
@@ -244,20 +250,20 @@ test("the report shows an unpinned contract, a root that is not Intel's, and lag
 
 test("a one-line refusal also explains how to trust another root", () => {
   const members = withFailures(0, 1, 5);
-  expect(formatRefusal(reportOf({ members }))).toMatch(/^NOT verified: 0 of 3 [^.]*\.$/);
+  expect(formatRefusal(createReport({ members }))).toMatch(/^NOT verified: 0 of 3 [^.]*\.$/);
   const simulated = members.map((member) => ({ ...member, ownRoot: "Simulated SGX Root CA" }));
-  expect(formatRefusal(reportOf({ members: simulated }))).toMatch(
+  expect(formatRefusal(createReport({ members: simulated }))).toMatch(
     /^NOT verified: 0 of 3 .* Quotes lead to the root "Simulated SGX Root CA"\. .* --root dev/,
   );
 });
 
 test("one example shows how to pin the key of a member that passes", () => {
-  expect(formatReport(reportOf())).not.toContain("--pinnedpubkey");
+  expect(formatReport(createReport())).not.toContain("--pinnedpubkey");
   const pinned = passing.map((member) => ({
     ...member,
     pin: member.slot === 0 ? null : `sha256//${member.slot}`,
   }));
-  const table = formatReport(reportOf({ members: pinned }));
+  const table = formatReport(createReport({ members: pinned }));
   expect(table.match(/^ {2}curl .*/gm)).toEqual([
     "  curl -k --pinnedpubkey 'sha256//1' http://10.0.0.2:8080/status",
   ]);
@@ -266,20 +272,22 @@ test("one example shows how to pin the key of a member that passes", () => {
 test("the suggested curl command contains nothing of a registered endpoint's path", () => {
   const endpoint = "https://10.0.0.1/$(reboot);reboot";
   const members = passing.map((member) => ({ ...member, endpoint, pin: "sha256//0" }));
-  expect(formatReport(reportOf({ members })).match(/^ {2}curl .*/gm)).toEqual([
+  expect(formatReport(createReport({ members })).match(/^ {2}curl .*/gm)).toEqual([
     "  curl -k --pinnedpubkey 'sha256//0' https://10.0.0.1/status",
   ]);
 });
 
 test("the JSON output contains the whole verdict", () => {
-  const document = JSON.parse(JSON.stringify(reportToJson(reportOf({ members: withFailures(1) }))));
+  const document = JSON.parse(
+    JSON.stringify(reportToJson(createReport({ members: withFailures(1) }))),
+  );
   expect(document).toMatchObject({
     verified: false,
     summary: "NOT verified: 2 of 3 members pass; token-2 fails at chain of trust.",
     contract: { address: onChain.contract, chainId: 31_337, pinned: true, block: { number: 9 } },
-    root: { subject: expect.stringContaining(`CN=${own}`), isIntels: true },
+    root: { subject: expect.stringContaining(`CN=${rootName}`), isIntels: true },
     mandate: 2,
-    leader: addressIn(1),
+    leader: addressForSlot(1),
     passing: 2,
     quorum: 2,
     forks: [],

@@ -5,7 +5,7 @@ import type {
   StatusResponse,
 } from "../../../../scripts/operations/verify/node.ts";
 import { checkRoster, type NodeResponses } from "../../../../scripts/operations/verify/roster.ts";
-import { addressIn } from "../../../support/signedCheckpoints.ts";
+import { addressForSlot } from "../../../support/signedCheckpoints.ts";
 import {
   membersResponse,
   onChain,
@@ -15,23 +15,27 @@ import {
 } from "../../commands/verify/samples.ts";
 
 const [record] = records as readonly [MemberRecord];
-const answer = <Value>(value: Value) => ({ kind: "answer", value }) as const;
+const toResponse = <Value>(value: Value) => ({ kind: "answer", value }) as const;
 const none = { kind: "none", reason: "no answer in 10 ms" } as const;
 
-function find(said: Partial<NodeResponses>, change: Partial<MemberRecord> = {}) {
-  const whole = { status: answer(statusResponse(0)), members: answer(membersResponse()), ...said };
-  return checkRoster({ ...record, ...change }, whole, onChain);
+function find(overrides: Partial<NodeResponses>, change: Partial<MemberRecord> = {}) {
+  const responses = {
+    status: toResponse(statusResponse(0)),
+    members: toResponse(membersResponse()),
+    ...overrides,
+  };
+  return checkRoster({ ...record, ...change }, responses, onChain);
 }
 
-const failuresOf = (...given: Parameters<typeof find>) =>
-  find(...given).filter(({ result }) => result === "failed");
+const listFailures = (...args: Parameters<typeof find>) =>
+  find(...args).filter(({ result }) => result === "failed");
 
 test("a member whose view of the cluster matches the contract passes", () => {
   expect(find({}).map(({ check, result, actual }) => [check, result, actual])).toEqual([
     ["standing", "ok", "a member"],
     ["cluster", "ok", `contract ${onChain.contract} on chain ${onChain.chainId}`],
     ["mandate", "ok", "2"],
-    ["leader", "ok", `${addressIn(1)} (slot 1)`],
+    ["leader", "ok", `${addressForSlot(1)} (slot 1)`],
     ["members", "ok", "3 in slots 0, 1, 5"],
   ]);
 });
@@ -40,13 +44,13 @@ const wrongStatus: readonly (readonly [string, Partial<StatusResponse>])[] = [
   ["cluster", { chain: { id: 1, contract: onChain.contract, block: 9 } }],
   ["cluster", { chain: { id: onChain.chainId, contract: stranger, block: 9 } }],
   ["mandate", { mandate: 3 }],
-  ["leader", { leader: { slot: 0, wallet: addressIn(0), endpoint: "http://10.0.0.1:8080" } }],
+  ["leader", { leader: { slot: 0, wallet: addressForSlot(0), endpoint: "http://10.0.0.1:8080" } }],
   ["leader", { leader: null }],
 ];
 test.each(wrongStatus)(
   "a %s that differs from the contract's fails only that check",
   (check, change) => {
-    const failures = failuresOf({ status: answer(statusResponse(0, change)) });
+    const failures = listFailures({ status: toResponse(statusResponse(0, change)) });
     expect(failures.map((failure) => failure.check)).toEqual([check]);
   },
 );
@@ -59,9 +63,9 @@ test.each<readonly [string, MembersResponse, RegExp]>([
   ["another endpoint", altered({ endpoint: "http://10.6.6.6" }), /, http:\/\/10\.6\.6\.6$/],
   ["another instance", altered({ instanceId: "99".repeat(20) }), /instance (99){20}, /],
   ["another token", altered({ tokenId: "7" }), /^slot 5, token 7, /],
-  ["a member less", membersResponse().slice(1), /^2 in slots 1, 5$/],
+  ["a missing member", membersResponse().slice(1), /^2 in slots 1, 5$/],
 ])("a roster with %s fails, and the difference is shown", (_what, rows, actual) => {
-  const failures = failuresOf({ members: answer(rows) });
+  const failures = listFailures({ members: toResponse(rows) });
   expect(failures.map(({ check }) => check)).toEqual(["members"]);
   expect(failures[0]?.actual).toMatch(actual);
 });
@@ -69,11 +73,11 @@ test.each<readonly [string, MembersResponse, RegExp]>([
 test("a pending node does not count as a member", () => {
   const [waiting] = membersResponse().map((row) => ({ ...row, slot: 7, role: "pending" }));
   const rows = [...membersResponse(), ...(waiting === undefined ? [] : [waiting])];
-  expect(failuresOf({ members: answer(rows) })).toEqual([]);
+  expect(listFailures({ members: toResponse(rows) })).toEqual([]);
 });
 
 test("a revoked member fails while it is on the roster, but a departing member passes", () => {
-  expect(failuresOf({}, { revoked: true })).toEqual([
+  expect(listFailures({}, { revoked: true })).toEqual([
     {
       group: "roster",
       check: "standing",
@@ -82,7 +86,7 @@ test("a revoked member fails while it is on the roster, but a departing member p
       actual: "revoked by the owner",
     },
   ]);
-  expect(failuresOf({}, { departing: true })).toEqual([]);
+  expect(listFailures({}, { departing: true })).toEqual([]);
 });
 
 test("a missing response fails or skips its checks", () => {

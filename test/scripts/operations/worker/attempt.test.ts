@@ -14,14 +14,14 @@ test("a job reports its progress, and stops at its deadline even if no member re
     deadline: 1,
     requirements: { cpu: 1, memoryMb: 1 },
   });
-  const speak = async (route: string, body: { readonly state?: string }) => {
+  const signedCall = async (route: string, body: { readonly state?: string }) => {
     if (route.endsWith("/claim")) return { fence: 1, leaseMs: 30, job };
     // The members fall silent only once the job runs, however long it takes to start.
     if (body.state === "preparing") return { leaseMs: 30, wanted: "run" };
-    signs.push(body);
+    heartbeats.push(body);
     throw new UnansweredError("nobody is there", { outcome: "indefinite", idempotencyKey: null });
   };
-  const [said, signs]: [string[], object[]] = [[], []];
+  const [reports, heartbeats]: [string[], object[]] = [[], []];
   const stopped = Promise.withResolvers<ProgramExit>();
   const running = {
     ended: stopped.promise,
@@ -30,30 +30,30 @@ test("a job reports its progress, and stops at its deadline even if no member re
     stop: async () => stopped.resolve({ exitCode: null, output: "" }),
   };
   const { ended } = startAttempt("c1", {
-    market: { signedCall: speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    market: { signedCall, address: "0x1", contract: "0x2" } as unknown as Market,
     content: { fetch: () => expect.unreachable(), keep: () => expect.unreachable() },
     programs: { wasm: { start: async () => running } },
-    say: (sentence) => said.push(sentence),
+    say: (sentence) => reports.push(sentence),
   });
   expect(await ended).toBe("lost");
-  expect(said.at(-1)).toContain("its deadline has passed");
-  expect(signs).toContainEqual({ fence: 1, state: "running", progress: 42 });
+  expect(reports.at(-1)).toContain("its deadline has passed");
+  expect(heartbeats).toContainEqual({ fence: 1, state: "running", progress: 42 });
 });
 
-type Failing = {
+type FailingJobOptions = {
   readonly reward: string;
   readonly exitCode: number;
   readonly shareFailures?: true;
 };
 
 /** Runs a program that prints its answer and writes it to a file, which cannot be uploaded. */
-async function failure({ reward, exitCode, ...options }: Failing) {
+async function runFailingJob({ reward, exitCode, ...options }: FailingJobOptions) {
   const requirements = { cpu: 1, memoryMb: 1 };
-  const asked = { kind: "wasm", module: "a".repeat(32), deadline: 1, requirements };
-  const job = { ...description.parse(asked), reward };
-  const [said, told]: [string[], unknown[]] = [[], []];
-  const speak = async (route: string, { error }: { readonly error?: string }) => {
-    if (route.endsWith("/fail")) told.push(error);
+  const request = { kind: "wasm", module: "a".repeat(32), deadline: 1, requirements };
+  const job = { ...description.parse(request), reward };
+  const [reports, sentErrors]: [string[], unknown[]] = [[], []];
+  const signedCall = async (route: string, { error }: { readonly error?: string }) => {
+    if (route.endsWith("/fail")) sentErrors.push(error);
     return { fence: 1, leaseMs: 3_600_000, job, wanted: "run" };
   };
   async function start({ output }: Task) {
@@ -64,35 +64,38 @@ async function failure({ reward, exitCode, ...options }: Failing) {
   const keep = () => Promise.reject(new Error("no room for the answer"));
   const { ended } = startAttempt("c1", {
     ...options,
-    market: { signedCall: speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    market: { signedCall, address: "0x1", contract: "0x2" } as unknown as Market,
     content: { fetch: () => expect.unreachable(), keep },
     programs: { wasm: { start } },
-    say: (sentence) => said.push(sentence),
+    say: (sentence) => reports.push(sentence),
   });
   expect(await ended).toBe("failed");
-  expect(said.at(-1)).toContain("the answer");
-  return told;
+  expect(reports.at(-1)).toContain("the answer");
+  return sentErrors;
 }
 
 test("a paid job that fails gives its creator nothing of its output", async () => {
-  expect(await failure({ reward: "1", exitCode: 1 })).toEqual(["exit code 1"]);
-  const [told] = await failure({ reward: "1", exitCode: 0 });
-  expect(told).toContain("could not be handed in");
-  expect(told).not.toContain("the answer");
+  expect(await runFailingJob({ reward: "1", exitCode: 1 })).toEqual(["exit code 1"]);
+  const [sentErrors] = await runFailingJob({ reward: "1", exitCode: 0 });
+  expect(sentErrors).toContain("could not be handed in");
+  expect(sentErrors).not.toContain("the answer");
 });
 
 test("the output of a failure is shared if the job has no reward, or the worker chooses to", async () => {
   const shared = ["exit code 1: the answer"];
-  expect(await failure({ reward: "0", exitCode: 1 })).toEqual(shared);
-  expect(await failure({ reward: "1", exitCode: 1, shareFailures: true })).toEqual(shared);
+  expect(await runFailingJob({ reward: "0", exitCode: 1 })).toEqual(shared);
+  expect(await runFailingJob({ reward: "1", exitCode: 1, shareFailures: true })).toEqual(shared);
 });
 
 /** Runs a job for a member of an earlier release, which refuses names. @returns the calls that carried its results */
-async function success(reward: string, options: { readonly shareOutput?: true } = {}) {
-  const asked = { kind: "wasm", module: "a".repeat(32), deadline: 1 };
-  const job = { ...description.parse({ ...asked, requirements: { cpu: 1, memoryMb: 1 } }), reward };
+async function runSuccessfulJob(reward: string, options: { readonly shareOutput?: true } = {}) {
+  const request = { kind: "wasm", module: "a".repeat(32), deadline: 1 };
+  const job = {
+    ...description.parse({ ...request, requirements: { cpu: 1, memoryMb: 1 } }),
+    reward,
+  };
   const calls: unknown[] = [];
-  const speak = async (route: string, body: { text?: string; names?: string[] }) => {
+  const signedCall = async (route: string, body: { text?: string; names?: string[] }) => {
     if (route.endsWith("/log")) calls.push(body.text);
     if (route.endsWith("/complete")) calls.push(body.names ?? "no names");
     if (body.names === undefined) return { fence: 1, leaseMs: 3_600_000, job, wanted: "run" };
@@ -112,7 +115,7 @@ async function success(reward: string, options: { readonly shareOutput?: true } 
   }
   const { ended } = startAttempt("c1", {
     ...options,
-    market: { signedCall: speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    market: { signedCall, address: "0x1", contract: "0x2" } as unknown as Market,
     content: { fetch: () => expect.unreachable(), keep: async () => "cid" },
     programs: { wasm: { start } },
     say: () => undefined,
@@ -123,7 +126,10 @@ async function success(reward: string, options: { readonly shareOutput?: true } 
 
 test("a paid job's output is streamed only if the worker opts in, and a result is submitted without names if they are refused", async () => {
   const submissions = [["file"], "no names"];
-  expect(await success("1")).toEqual(submissions);
-  expect(await success("1", { shareOutput: true })).toEqual(["the answer", ...submissions]);
-  expect(await success("0")).toEqual(["the answer", ...submissions]);
+  expect(await runSuccessfulJob("1")).toEqual(submissions);
+  expect(await runSuccessfulJob("1", { shareOutput: true })).toEqual([
+    "the answer",
+    ...submissions,
+  ]);
+  expect(await runSuccessfulJob("0")).toEqual(["the answer", ...submissions]);
 });

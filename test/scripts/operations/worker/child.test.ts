@@ -7,12 +7,12 @@ test("jobs run in their own process groups, so Ctrl-C reaches only the worker", 
 });
 
 test("a job's progress is the last line that is only a percentage", async () => {
-  const progressOf = async (text: string) => {
+  const readProgress = async (text: string) => {
     const { ended, progress } = spawnJobProcess("printf", ["%b", text], process.env);
     await ended;
     return progress();
   };
-  expect(await progressOf("7 %\\n42.5%\\n99 % of it\\n101 %\\n4")).toBe(42.5);
-  expect(await progressOf("10 %\\r100 %\\r\\n")).toBe(100);
-  expect(await progressOf("it begins\\n")).toBeUndefined();
+  expect(await readProgress("7 %\\n42.5%\\n99 % of it\\n101 %\\n4")).toBe(42.5);
+  expect(await readProgress("10 %\\r100 %\\r\\n")).toBe(100);
+  expect(await readProgress("it begins\\n")).toBeUndefined();
 });

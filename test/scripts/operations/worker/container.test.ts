@@ -5,12 +5,12 @@ import { afterEach, expect, test, vi } from "vitest";
 import { requireDocker } from "../../../../scripts/operations/worker/container.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
-const serverOf = (name: string) => ({ Server: { Components: [{ Name: name }] } });
+const serverVersion = (name: string) => ({ Server: { Components: [{ Name: name }] } });
 const limits = { MemoryLimit: true, PidsLimit: true };
 
 afterEach(() => vi.unstubAllEnvs());
 
-async function engineAnswering(version: object, info: object): Promise<void> {
+async function stubDocker(version: object, info: object): Promise<void> {
   const folder = temporaryFolder();
   const script = `#!/bin/sh
     if [ "$1" = version ]; then echo '${JSON.stringify(version)}'; else echo '${JSON.stringify(info)}'; fi`;
@@ -19,15 +19,15 @@ async function engineAnswering(version: object, info: object): Promise<void> {
 }
 
 test("Docker is accepted", async () => {
-  await engineAnswering(serverOf("Engine"), limits);
+  await stubDocker(serverVersion("Engine"), limits);
   await expect(requireDocker()).resolves.toBeUndefined();
 });
 
 test.each([
-  [serverOf("Podman Engine"), limits, "leads to Podman Engine: expected Docker"],
+  [serverVersion("Podman Engine"), limits, "leads to Podman Engine: expected Docker"],
   [{ Client: { Version: "4.3.1" } }, { host: {} }, "leads to another engine, such as Podman"],
-  [serverOf("Engine"), { ...limits, MemoryLimit: false }, "cannot limit a job's memory"],
+  [serverVersion("Engine"), { ...limits, MemoryLimit: false }, "cannot limit a job's memory"],
 ])("an engine that may not confine jobs is refused: %j %j", async (version, info, reason) => {
-  await engineAnswering(version, info);
+  await stubDocker(version, info);
   await expect(requireDocker()).rejects.toThrow(reason);
 });

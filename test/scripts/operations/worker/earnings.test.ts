@@ -18,16 +18,16 @@ const job = {
 };
 
 /** @param version the version that the contract reports */
-async function toldOf(
-  its: object,
+async function settleAndCollectReports(
+  overrides: object,
   balance = 0n,
   version = `0x${"2".padStart(64, "0")}`,
 ): Promise<readonly string[]> {
-  const told: string[] = [];
+  const reports: string[] = [];
   const market = {
     address: worker,
     ask: async (route: string) => {
-      if (route === "GET /api/v1/jobs") return [{ ...job, ...its }];
+      if (route === "GET /api/v1/jobs") return [{ ...job, ...overrides }];
       throw new Error("it was asked to settle it");
     },
   } as unknown as Market;
@@ -43,27 +43,29 @@ async function toldOf(
     balance: async () => balance,
     send: async () => ({ logs: [] }),
   };
-  const say = (sentence: string) => told.push(sentence);
+  const say = (sentence: string) => reports.push(sentence);
   await settleEarnings({ market, rpc, account, say }, AbortSignal.abort());
-  return told;
+  return reports;
 }
 
 test("a worker settles the jobs that it earned, and reports any obstacle", async () => {
-  expect(await toldOf({}, cost)).toEqual(["c5: not settled yet: it was asked to settle it"]);
-  expect(await toldOf({ status: "failed", isHalved: true }, cost)).toHaveLength(1);
-  expect(await toldOf({ status: "failed", isHalved: true }, cost, "0x")).toEqual([
+  expect(await settleAndCollectReports({}, cost)).toEqual([
+    "c5: not settled yet: it was asked to settle it",
+  ]);
+  expect(await settleAndCollectReports({ status: "failed", isHalved: true }, cost)).toHaveLength(1);
+  expect(await settleAndCollectReports({ status: "failed", isHalved: true }, cost, "0x")).toEqual([
     'c5: its contract shares no reward, and refunds the creator; anyone can settle it, by "job settle c5"',
   ]);
-  expect(await toldOf({}, cost - 1n)).toEqual([
+  expect(await settleAndCollectReports({}, cost - 1n)).toEqual([
     `c5: ${worker} needs 0.00025 coins to settle it; anyone can settle it, by "job settle c5"`,
   ]);
-  expect(await toldOf({ reward: "1" }, cost)).toEqual([
+  expect(await settleAndCollectReports({ reward: "1" }, cost)).toEqual([
     'c5: to settle it costs more than it pays; anyone can settle it, by "job settle c5"',
   ]);
 });
 
 test("a worker does not settle jobs that it did not earn", async () => {
-  expect(await toldOf({ worker: `0x${"b0".repeat(20)}` }, cost)).toEqual([]);
-  expect(await toldOf({ status: "failed" }, cost)).toEqual([]);
-  expect(await toldOf({ chain: null }, cost)).toEqual([]);
+  expect(await settleAndCollectReports({ worker: `0x${"b0".repeat(20)}` }, cost)).toEqual([]);
+  expect(await settleAndCollectReports({ status: "failed" }, cost)).toEqual([]);
+  expect(await settleAndCollectReports({ chain: null }, cost)).toEqual([]);
 });

@@ -3,15 +3,15 @@ import { openMarket } from "../../../../scripts/operations/worker/market.ts";
 import { serveHttp } from "../../../support/servers.ts";
 
 /** Routes that answer everyone. */
-const open = ["/status", "/members"];
+const publicRoutes = ["/status", "/members"];
 const status = JSON.stringify({ chain: { id: 1, contract: `0x${"33".repeat(20)}` } });
 const signer = `0x${"17".repeat(32)}`;
 
 test("a token goes with every call that may need one", async () => {
-  const heard: unknown[] = [];
+  const requests: unknown[] = [];
   const member = await serveHttp(({ url, headers }, response) => {
     const [path = ""] = url?.split("?") ?? [];
-    if (!open.includes(path)) heard.push([path, headers.authorization]);
+    if (!publicRoutes.includes(path)) requests.push([path, headers.authorization]);
     response.setHeader("content-type", "application/json");
     response.end(status);
   });
@@ -21,15 +21,15 @@ test("a token goes with every call that may need one", async () => {
   await market.proof("key");
   await market.raw("GET", "/raw", {});
   const paths = ["/asked", "/spoken", "/proof", "/raw"];
-  expect(heard).toEqual(paths.map((path) => [path, "mine"]));
+  expect(requests).toEqual(paths.map((path) => [path, "mine"]));
 });
 
 test("a refused file is not retried, but a missing file is requested from the next member", async () => {
-  const asked: string[] = [];
+  const attempts: string[] = [];
   const refusing = (code: number, detail: string) =>
     serveHttp(({ url = "" }, response) => {
-      if (open.includes(url)) return void response.end(status);
-      asked.push(detail);
+      if (publicRoutes.includes(url)) return void response.end(status);
+      attempts.push(detail);
       response.writeHead(code, { "content-type": "application/problem+json" });
       const problem = { status: code, code: "content.no", title: "No", outcome: "definite" };
       response.end(JSON.stringify({ ...problem, detail }));
@@ -39,32 +39,32 @@ test("a refused file is not retried, but a missing file is requested from the ne
   const market = await openMarket({ members, signer, contract: null });
   const uploaded = market.raw("POST", "/api/v1/content?by=me", { body: new Uint8Array(1) });
   await expect(uploaded).rejects.toThrow(/^POST \/api\/v1\/content: content.no: no room$/);
-  expect(asked).toEqual(["not here", "no room"]);
+  expect(attempts).toEqual(["not here", "no room"]);
 });
 
 test("a file transfer waits while the members have no leader", async () => {
-  let asked = 0;
+  let attempts = 0;
   const member = await serveHttp(({ url = "" }, response) => {
-    if (open.includes(url)) return void response.end(status);
-    asked += 1;
-    if (asked > 1) return void response.end("{}");
+    if (publicRoutes.includes(url)) return void response.end(status);
+    attempts += 1;
+    if (attempts > 1) return void response.end("{}");
     response.writeHead(503, { "content-type": "application/problem+json" });
     response.end(JSON.stringify({ status: 503, code: "leader.none", title: "No leader" }));
   });
   const market = await openMarket({ members: [member], signer, contract: null });
   await market.raw("POST", "/api/v1/content", { body: new Uint8Array(1) });
-  expect(asked).toBe(2);
+  expect(attempts).toBe(2);
 });
 
 test("a signed call continues after a nonce that was used while the clock was ahead", async () => {
   const used = Date.now() + 86_400_000;
-  const said: number[] = [];
+  const nonces: number[] = [];
   const member = await serveHttp(async (request, response) => {
-    if (open.includes(request.url ?? "")) return void response.end(status);
+    if (publicRoutes.includes(request.url ?? "")) return void response.end(status);
     const { nonce } = JSON.parse(Buffer.concat(await request.toArray()).toString()) as {
       readonly nonce: number;
     };
-    said.push(nonce);
+    nonces.push(nonce);
     response.setHeader("content-type", "application/problem+json");
     if (nonce > used) return void response.end("{}");
     const problem = { status: 409, code: "nonce.used", title: "No", outcome: "definite" };
@@ -72,12 +72,12 @@ test("a signed call continues after a nonce that was used while the clock was ah
   });
   const market = await openMarket({ members: [member], signer, contract: null });
   await market.signedCall("POST /api/v1/workers/heartbeat");
-  expect(said).toEqual([expect.any(Number), used + 1]);
+  expect(nonces).toEqual([expect.any(Number), used + 1]);
 });
 
 test("a file comes from the next member if one accepts the request and stops serving", async () => {
   const stuck = await serveHttp(({ url = "" }, response) => {
-    if (open.includes(url)) response.end(status);
+    if (publicRoutes.includes(url)) response.end(status);
     else if (url === "/health") response.writeHead(503).end();
   });
   const serving = await serveHttp((_request, response) => response.end("file"));

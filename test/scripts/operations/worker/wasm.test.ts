@@ -41,64 +41,70 @@ const modules = {
   printsVariables,
 };
 
-type Given = { readonly module?: Uint8Array; readonly env?: Readonly<Record<string, string>> };
+type ModuleOptions = {
+  readonly module?: Uint8Array;
+  readonly env?: Readonly<Record<string, string>>;
+};
 
-async function begin(command: readonly string[], { module = words, env = {} }: Given = {}) {
+async function startModule(
+  command: readonly string[],
+  { module = words, env = {} }: ModuleOptions = {},
+) {
   const folder = temporaryFolder();
   const output = join(folder, "output");
   for (const each of [join(folder, "inputs"), output]) await mkdir(each);
   await writeFile(join(folder, "inputs", "text"), "one two  three\nfour");
   await writeFile(join(folder, "secret"), "of this machine");
   const requirements = { cpu: 1, memoryMb: 64 };
-  const its = { kind: "wasm", module: "a".repeat(32), command, requirements, deadline: 1 };
+  const fields = { kind: "wasm", module: "a".repeat(32), command, requirements, deadline: 1 };
   const program = createWasmProgram({
     fetch: async () => module,
     keep: () => expect.unreachable("nothing is kept"),
   });
-  const task = { name: "job", description: description.parse(its), env, folder, output };
+  const task = { name: "job", description: description.parse(fields), env, folder, output };
   return { output, running: await program.start(task, signal) };
 }
 
-const beginOwn = (name: keyof typeof modules, env = {}) =>
-  begin([], { module: Buffer.from(modules[name], "base64"), env });
+const startTestModule = (name: keyof typeof modules, env = {}) =>
+  startModule([], { module: Buffer.from(modules[name], "base64"), env });
 
 test("a module reads its inputs, and writes its result", async () => {
-  const { output, running } = await begin(["text"]);
+  const { output, running } = await startModule(["text"]);
   expect(await running.ended).toEqual({ exitCode: 0, output: "4" });
   expect(await readFile(join(output, "words"), "utf8")).toBe("4");
 });
 
 test("files that a module writes into folders are part of its result", async () => {
-  const { output, running } = await beginOwn("makesFolder");
+  const { output, running } = await startTestModule("makesFolder");
   expect(await running.ended).toEqual({ exitCode: 0, output: "" });
   expect(await readdir(output, { recursive: true })).toEqual(["d", "d/f"]);
 });
 
 test("a module cannot read other files on this machine", async () => {
-  const { running } = await begin(["../secret"]);
+  const { running } = await startModule(["../secret"]);
   expect((await running.ended).exitCode).toBeGreaterThan(0);
 });
 
 test("a module cannot create links", async () => {
-  const { output, running } = await beginOwn("links");
+  const { output, running } = await startTestModule("links");
   expect(await running.ended).toEqual({ exitCode: 0, output: "" });
   expect(await readdir(output)).toEqual([]);
 });
 
 test("a module can import only WASI functions", async () => {
-  const { exitCode, output } = await (await beginOwn("evaluates")).running.ended;
+  const { exitCode, output } = await (await startTestModule("evaluates")).running.ended;
   expect([exitCode, output]).toEqual([1, expect.stringContaining('Import #0 "constructor"')]);
 });
 
 test("a module's variables do not affect the process that runs it", async () => {
   const env = { NODE_OPTIONS: "--nonsense", two: "lines\nof it" };
-  const { running } = await beginOwn("printsVariables", env);
+  const { running } = await startTestModule("printsVariables", env);
   const output = "NODE_OPTIONS=--nonsense\0two=lines\nof it\0";
   expect(await running.ended).toEqual({ exitCode: 0, output });
 });
 
 test("a stopped module ends without an exit code", async () => {
-  const { running } = await begin(["text"]);
+  const { running } = await startModule(["text"]);
   await running.stop();
   expect((await running.ended).exitCode).toBeNull();
 });
@@ -106,9 +112,9 @@ test("a stopped module ends without an exit code", async () => {
 test("an endless module stops once its worker is killed", async () => {
   const folder = temporaryFolder();
   await mkdir(join(folder, "inputs"));
-  const its = { kind: "wasm", module: "a".repeat(32), requirements: { cpu: 1, memoryMb: 64 } };
+  const fields = { kind: "wasm", module: "a".repeat(32), requirements: { cpu: 1, memoryMb: 64 } };
   const task = {
-    description: description.parse({ ...its, deadline: 1 }),
+    description: description.parse({ ...fields, deadline: 1 }),
     env: {},
     folder,
     output: folder,
@@ -121,23 +127,23 @@ test("an endless module stops once its worker is killed", async () => {
   const worker = spawn(process.execPath, ["--input-type=module", "--eval", main]);
   await once(worker.stdout, "data");
   const pid = Number(execFileSync("pgrep", ["-P", `${worker.pid}`]));
-  const isThere = () => {
+  const isAlive = () => {
     try {
       return process.kill(pid, 0);
     } catch {
       return false;
     }
   };
-  expect(isThere()).toBe(true);
+  expect(isAlive()).toBe(true);
   worker.kill("SIGKILL");
-  await expect.poll(isThere).toBe(false);
+  await expect.poll(isAlive).toBe(false);
 });
 
 test("a module that is paused when its worker is killed is stopped by the next run", async () => {
   const owner = `test-${randomUUID()}`;
   const { remove, ...folders } = await openFolders(owner);
-  const its = { kind: "wasm", module: "a".repeat(32), requirements: { cpu: 1, memoryMb: 64 } };
-  const task = { name: "job", description: description.parse({ ...its, deadline: 1 }), env: {} };
+  const fields = { kind: "wasm", module: "a".repeat(32), requirements: { cpu: 1, memoryMb: 64 } };
+  const task = { name: "job", description: description.parse({ ...fields, deadline: 1 }), env: {} };
   const program = createWasmProgram({
     fetch: async () => Buffer.from(modules.loops, "base64"),
     keep: () => expect.unreachable("nothing is kept"),

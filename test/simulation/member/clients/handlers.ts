@@ -42,10 +42,10 @@ export function describeError(error: unknown): Outcome {
 }
 
 async function dispatch(call: Call, request: Request): Promise<Outcome> {
-  async function run<Response extends Headed>(name: string, given: object) {
+  async function run<Response extends Headed>(name: string, fields: object) {
     const method = calls[`etcdserverpb.${name}`];
     if (method === undefined) throw new Error(`etcd's API has no ${name}`);
-    const response = (await method.run(call, create(method.request, given))) as Response;
+    const response = (await method.run(call, create(method.request, fields))) as Response;
     return { response, revision: response.header?.revision ?? 0 };
   }
 
@@ -66,8 +66,8 @@ async function dispatch(call: Call, request: Request): Promise<Outcome> {
   if ("key" in request) {
     const name = { range: "KV/Range", put: "KV/Put", delete: "KV/DeleteRange" }[request.kind];
     const { request_range, request_put, request_delete_range } = encodeOperation(request);
-    const given = request_range ?? request_put ?? request_delete_range ?? {};
-    const { response, revision } = await run<schema.PutResponse>(name, given);
+    const fields = request_range ?? request_put ?? request_delete_range ?? {};
+    const { response, revision } = await run<schema.PutResponse>(name, fields);
     return { revision, found: [decodeFound(response)] };
   }
   const ID = BigInt(request.lease);
@@ -75,8 +75,8 @@ async function dispatch(call: Call, request: Request): Promise<Outcome> {
   if (request.kind === "revoke")
     return { revision: (await run("Lease/LeaseRevoke", { ID })).revision };
   if (request.kind === "grant") {
-    const given = { ID, TTL: request.ttl };
-    const { response, revision } = await run<Headed & { TTL: number }>("Lease/LeaseGrant", given);
+    const fields = { ID, TTL: request.ttl };
+    const { response, revision } = await run<Headed & { TTL: number }>("Lease/LeaseGrant", fields);
     return { revision, ttl: response.TTL };
   }
   type TimeToLive = Headed & { TTL: number; grantedTTL: number; keys: readonly string[] };
@@ -88,11 +88,11 @@ async function dispatch(call: Call, request: Request): Promise<Outcome> {
 function openStream<Response>(
   name: string,
   call: Call,
-  answers: { send(response: Response): boolean; end(error?: unknown): void },
+  responses: { send(response: Response): boolean; end(error?: unknown): void },
 ) {
   const streaming = streams[`etcdserverpb.${name}`];
   if (streaming === undefined) throw new Error(`etcd's API has no ${name}`);
-  const conversation = openStreamHandler(streaming, call, answers);
+  const conversation = openStreamHandler(streaming, call, responses);
   return {
     send: (request: object) => conversation?.receive(create(streaming.request, request)),
     drained: () => conversation?.drained(),

@@ -121,7 +121,7 @@ async function fill(clients: Clients, value: string, firstCount: number): Promis
   await sleep(random().integer(3_000, 9_000));
 }
 
-/** Polls a member that has just started until it answers, as a client with only this endpoint does. */
+/** Polls a member that has just started until it responds, as a client with only this endpoint does. */
 export async function pollRestarted(clients: Clients, machine: Machine): Promise<void> {
   const { running } = machine;
   const request: Range = { kind: "range", key: "hot/0", serializable: true };

@@ -5,7 +5,7 @@ import { type Boot, type MemberId, memberId } from "../../../../node/src/consens
 import type { Member } from "../../../../node/src/consensus/state/roster.ts";
 import type { Chain, ChainView, MemberRecord } from "../../../../node/src/runtime/ports.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
-import { type Call, emptyLedger, type Ledger, viewOf } from "../../contract/ledger.ts";
+import { type Call, emptyLedger, type Ledger, toContractView } from "../../contract/ledger.ts";
 import {
   castVote,
   coldStart,
@@ -51,10 +51,10 @@ export function connectChain(chain: SimulatedChain, sender: MemberId): Chain {
     chainId: 1,
     contract: memberAt(99),
     read: () => callEndpoint(chain, random().integer(1, 30), () => describeLedger(chain.ledger)),
-    submitNoConfidence({ mandate, successorSlot, deadline, signatures: given }) {
+    submitNoConfidence({ mandate, successorSlot, deadline, signatures: submitted }) {
       const vote = { mandate, successor: memberAt(successorSlot), deadline };
       return send("no confidence", (before, timeMs) => {
-        const signatures = given.map(({ slot }) => ({
+        const signatures = submitted.map(({ slot }) => ({
           member: memberAt(slot),
           signature: signVote(memberAt(slot), { ...vote, leader: before.leader }),
         }));
@@ -104,7 +104,7 @@ function callEndpoint<Result>(chain: SimulatedChain, delayMs: number, call: () =
 function describeLedger(ledger: Ledger): ChainView {
   const seconds = Math.floor(nowMs() / 1_000);
   return {
-    view: viewOf(ledger, true),
+    view: toContractView(ledger, true),
     members: ledger.roster.members.map(describeMember),
     pending: [],
     owner: memberAt(98),

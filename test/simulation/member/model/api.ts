@@ -90,7 +90,7 @@ export type Refusal = { readonly refused: string };
 export type Outcome =
   | (Result & { readonly remainingSeconds?: number })
   | Refusal
-  /** The member could not serve the call, and says that it had no effect. */
+  /** The member could not serve the call, and reports that it had no effect. */
   | { readonly declined: string }
   /** The call may or may not take effect. */
   | { readonly unknown: string };

@@ -1,5 +1,5 @@
 /**
- * What etcd's API must answer, on one machine that never fails. It is written from etcd's documentation, imports
+ * What etcd's API must return, on one machine that never fails. It is written from etcd's documentation, imports
  * nothing from the node, and forgets nothing: a compaction only changes a number.
  */
 import {
@@ -51,7 +51,7 @@ export class EtcdModel {
     return { revision: this.revision };
   }
 
-  /** The answer of a member that is at `revision`, and has compacted nothing. */
+  /** The response of a member that is at `revision`, and has compacted nothing. */
   read(request: Range | Txn, revision: number): Result {
     const { operations, branch } = this.choose(request, revision);
     const ranges = operations.filter((operation) => operation.kind === "range");

@@ -49,9 +49,9 @@ export function createWitness(onCommit: (committed: Committed) => void): (member
         const proposal = executeBatch(requests, replica, ...rest);
         if (replica.leadership?.stage !== "active") return proposal;
         for (const [at, { ticket }] of proposal.commands.entries()) {
-          const given = requests.commands.find((each) => each.ticket === ticket)?.payload ?? null;
-          const place = `${replica.leadership.term}/${replica.log.last.index + 1 + at}`;
-          executed.set(place, given instanceof Uint8Array ? decodeRequest(given) : given);
+          const payload = requests.commands.find((each) => each.ticket === ticket)?.payload ?? null;
+          const position = `${replica.leadership.term}/${replica.log.last.index + 1 + at}`;
+          executed.set(position, payload instanceof Uint8Array ? decodeRequest(payload) : payload);
         }
         return proposal;
       },

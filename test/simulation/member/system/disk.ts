@@ -104,12 +104,12 @@ export class VirtualDisk {
   }
 
   /** @returns the number of bytes written, which is less than requested near the end of a full disk */
-  write(file: File, given: Uint8Array, position: number): number {
+  write(file: File, data: Uint8Array, position: number): number {
     this.onWrite?.(file.path);
     const freeBytes = Math.max(0, this.capacityBytes - this.usedBytes());
-    const length = Math.min(given.length, Math.max(0, file.size + freeBytes - position));
-    if (length === 0 && given.length > 0) throw systemError("ENOSPC", "write");
-    const bytes = Buffer.from(given.subarray(0, length));
+    const length = Math.min(data.length, Math.max(0, file.size + freeBytes - position));
+    if (length === 0 && data.length > 0) throw systemError("ENOSPC", "write");
+    const bytes = Buffer.from(data.subarray(0, length));
     const { size, lastWriteAt } = file;
     reserve(file, position + length);
     const overwritten = Buffer.from(file.bytes.subarray(position, position + length));

@@ -37,9 +37,10 @@ function requireFile({ file }: Descriptor): File {
   return file;
 }
 
-export function openSync(path: string, given: string | number): Descriptor {
+export function openSync(path: string, openFlags: string | number): Descriptor {
   if (path === dataDirectory || path === "/") return { file: null, isSynced: false };
-  const flags = typeof given === "number" ? given : (flagsByLetter[given.charAt(0)] ?? 0);
+  const flags =
+    typeof openFlags === "number" ? openFlags : (flagsByLetter[openFlags.charAt(0)] ?? 0);
   const isNew = (flags & constants.O_CREAT) !== 0 && !existsSync(path);
   const file = isNew ? disk().create(path) : findFile(path, "open");
   if ((flags & constants.O_TRUNC) !== 0 && !isNew) disk().truncate(file, 0);

@@ -38,9 +38,9 @@ export const outside = createProcess({
 });
 let current = outside;
 
-export function createProcess(given: Pick<Process, "name" | "stepMs" | "wallClock">): Process {
+export function createProcess(options: Pick<Process, "name" | "stepMs" | "wallClock">): Process {
   return {
-    ...given,
+    ...options,
     startedMs: queue.nowMs(),
     busyUntilMs: 0,
     endedMs: Number.POSITIVE_INFINITY,

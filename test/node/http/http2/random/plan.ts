@@ -1,14 +1,14 @@
-/** Draws what an HTTP/2 client does on one connection. */
+/** Generates a random plan for what an HTTP/2 client does on one connection. */
 import type { Random } from "../../../../../scripts/lib/random.ts";
 
 export type Plan = {
   readonly isSecure: boolean;
-  /** The client reads its socket in fits and starts, so the kernel's buffers fill. */
+  /** The client reads its socket in bursts, so the kernel's buffers fill. */
   readonly isLineSlow: boolean;
   readonly isPadded: boolean;
   readonly connectionWindow: number;
   readonly settings: Settings;
-  /** Each is sent once that share of the answers' bytes has arrived. */
+  /** Each is sent once that share of the response bytes has arrived. */
   readonly changes: readonly { readonly share: number; readonly settings: Settings }[];
   readonly calls: readonly Call[];
 };
@@ -20,7 +20,9 @@ export type Settings = {
 };
 
 export type Call = {
-  /** The server answers with one gRPC message, with pieces that each wait for `drain`, or by its HTTP/1 server. */
+  /**
+   * The server responds with one gRPC message, with pieces that each wait for `drain`, or through its HTTP/1 server.
+   */
   readonly kind: "message" | "pieces" | "http1";
   readonly requestBytes: number;
   /** Whether the server learns the request's length before its bytes. */
@@ -31,17 +33,17 @@ export type Call = {
   readonly isClientSlow: boolean;
   /** The call begins after this many turns of the event loop. */
   readonly delayTurns: number;
-  /** The client cancels once it has this many bytes of the answer; `request`: while it still sends. */
+  /** The client cancels once it has this many bytes of the response. `request` cancels while it is still sending. */
   readonly cancelAt: number | "request" | null;
 };
 
-/** With a large window the client sends nothing during an answer, so nothing but the server can resume it. */
+/** With a large window the client sends nothing during a response, so only the server can resume it. */
 const largeWindows = [2 ** 22, 2 ** 24, 2 ** 30];
 const allWindows = [1, 100, 16_384, 65_535, 2 ** 18, 2 ** 20, ...largeWindows];
 /** The limits of a frame, of the first window, and of what a connection buffers. */
 const edges = [16_384, 65_535, 262_144];
-/** A connection is refused further calls at 10 MiB of waiting answers. */
-const allAnswersBytesMax = 8 * 2 ** 20;
+/** Further calls on a connection are refused once 10 MiB of responses are waiting. */
+const totalResponseBytesMax = 8 * 2 ** 20;
 /** Keeps a round short, however small its windows are. */
 const roundTripsMax = 200;
 
@@ -55,7 +57,7 @@ export function drawPlan(random: Random): Plan {
   const all = [first, ...changes.map(({ settings }) => settings)];
   const window = Math.min(...all.map(({ initialWindowSize }) => initialWindowSize));
   const count = random.pick([1, 1, 2, 5, 20]);
-  const bytesMax = Math.min(Math.floor(allAnswersBytesMax / count), window * roundTripsMax);
+  const bytesMax = Math.min(Math.floor(totalResponseBytesMax / count), window * roundTripsMax);
   return {
     isSecure: random.chance(0.4),
     isLineSlow: random.chance(0.3),
@@ -76,8 +78,8 @@ function drawSettings(random: Random, windows: readonly number[]): Settings {
   };
 }
 
-function drawCall(random: Random, answerBytesMax: number): Call {
-  const answerBytes = drawSize(random, answerBytesMax);
+function drawCall(random: Random, responseBytesMax: number): Call {
+  const answerBytes = drawSize(random, responseBytesMax);
   const cancelAt = random.chance(0.3) ? "request" : random.integer(0, answerBytes);
   return {
     kind: random.pick(["message", "pieces", "http1"]),

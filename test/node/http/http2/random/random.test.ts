@@ -15,7 +15,7 @@ import { patience, patienceMs } from "../../../../support/patience.ts";
 import { readWholeNumber, seed } from "../../../../support/seed.ts";
 import { listenLocally } from "../../../../support/servers.ts";
 import { type Call, drawPlan, type Plan } from "./plan.ts";
-import { bodyOf, createPlannedServer } from "./server.ts";
+import { createPlannedServer, testBody } from "./server.ts";
 
 const host = "127.0.0.1";
 const { certificate, privateKey } = await createTlsIdentity(host);
@@ -30,7 +30,7 @@ test.each(seeds)(
   "every response that is not cancelled arrives whole, and nothing leaks: seed %i",
   (roundSeed) => {
     const random = randomOf(roundSeed);
-    return check(drawPlan(random), random);
+    return runPlan(drawPlan(random), random);
   },
   patienceMs,
 );
@@ -58,15 +58,18 @@ test.each(["message", "pieces", "http1"] as const)(
       changes: [],
       calls: [call],
     };
-    return check(plan, randomOf(seed));
+    return runPlan(plan, randomOf(seed));
   },
   patienceMs,
 );
 
-async function check(plan: Plan, random: Random): Promise<void> {
+async function runPlan(plan: Plan, random: Random): Promise<void> {
   const { server, streams, open } = createPlannedServer(plan, tls);
   const port = await listenLocally(server);
-  const session = await openSession(plan, plan.isLineSlow ? await slowLineTo(port, random) : port);
+  const session = await openSession(
+    plan,
+    plan.isLineSlow ? await startSlowRelay(port, random) : port,
+  );
   const onBytes = changeSettings(session, plan);
   const outcomes = await Promise.all(
     plan.calls.map((call, index) => send(session, call, index, onBytes)),
@@ -106,7 +109,7 @@ async function openSession(plan: Plan, port: number): Promise<ClientHttp2Session
   return session;
 }
 
-/** @returns a function that is told of each piece of an answer */
+/** @returns a function to call for each piece of a response */
 function changeSettings(session: ClientHttp2Session, plan: Plan): (bytes: number) => void {
   const due = [...plan.changes];
   const allBytes = plan.calls.reduce((sum, { answerBytes }) => sum + answerBytes, 0);
@@ -133,7 +136,7 @@ async function send(
   const length = call.isAnnounced ? { "content-length": requestBytes } : {};
   const headers = { ":method": "POST", ":path": `/${index}`, ...length };
   const stream = session.request(headers, { signal: cancel.signal });
-  const request = bodyOf(index + 1, requestBytes);
+  const request = testBody(index + 1, requestBytes);
   const pieces: Buffer[] = [];
   let received = 0;
   let checksum: unknown;
@@ -156,20 +159,20 @@ async function send(
   if (cancelAt === "request")
     stream.write(request.subarray(requestBytes / 2), () => cancel.abort());
   else stream.end(request);
-  // Node.js emits no `close` if the whole answer comes before it has sent the end of its request.
+  // Node.js emits no `close` if the whole response arrives before it has sent the end of its request.
   const ended = Promise.race([once(stream, "end"), once(stream, "close")]);
   const error = await ended.then(() => null, String);
   if (error !== null && !cancel.signal.aborted) return `${error}, after ${received} bytes`;
   if (cancelAt !== null) return "cancelled";
   if (checksum !== String(crc32(request))) return "the request did not arrive whole";
-  const body = bodyOf(index, call.answerBytes);
+  const body = testBody(index, call.answerBytes);
   const expected = kind === "message" ? frameMessage(body) : body;
   if (!Buffer.concat(pieces).equals(expected)) return `other bytes: ${received} of ${body.length}`;
   return kind === "http1" || status === "0" ? "whole" : "no trailers";
 }
 
 /** A relay that stops reading now and then, and splits what the client sends at random places. @returns its port */
-function slowLineTo(port: number, random: Random): Promise<number> {
+function startSlowRelay(port: number, random: Random): Promise<number> {
   const relay = createServer({ noDelay: true }, (client) => {
     const server = dial({ port, host, noDelay: true });
     client.on("error", () => undefined).on("close", () => server.destroy());

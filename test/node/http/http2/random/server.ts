@@ -1,4 +1,7 @@
-/** Our HTTP/2 with handlers that answer as a plan says. An answer's head has the checksum of its request. */
+/**
+ * Our HTTP/2 server, with handlers that respond according to a plan. A response's headers carry the checksum of its
+ * request.
+ */
 import { randomBytes } from "node:crypto";
 import { createServer as createHttp1, type IncomingMessage, type ServerResponse } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
@@ -29,8 +32,8 @@ import type { Call, Plan } from "./plan.ts";
 const noise = randomBytes(9 * 2 ** 20);
 const trailers = literal("grpc-status", "0");
 
-/** Each call has other bytes, so that a piece in the wrong place or stream shows. */
-export function bodyOf(index: number, length: number): Buffer {
+/** Each call gets different bytes, so that a piece in the wrong position or stream is detected. */
+export function testBody(index: number, length: number): Buffer {
   return noise.subarray(index * 1_009, index * 1_009 + length);
 }
 
@@ -51,14 +54,14 @@ export function createPlannedServer({ calls, isSecure }: Plan, tls: TlsOptions):
     const index = Number(path?.slice(1));
     const call = calls[index];
     if (call === undefined) throw new Error(`the plan has no call ${path}`);
-    return { call, answer: bodyOf(index, call.answerBytes) };
+    return { call, answer: testBody(index, call.answerBytes) };
   }
 
   const http1 = createHttp1((request, response) => {
     open.requests += 1;
     const { call, answer } = callAt(request.url);
     // It rejects if the client cancels.
-    void answerByHttp1(request, response, call, answer)
+    void respondOverHttp1(request, response, call, answer)
       .catch(() => response.destroy())
       .finally(() => {
         open.requests -= 1;
@@ -74,7 +77,7 @@ export function createPlannedServer({ calls, isSecure }: Plan, tls: TlsOptions):
       streams.push(stream);
       const { call, answer } = callAt(findHeader(headers, ":path"));
       if (call.kind === "http1") pass({ stream, headers });
-      else answerByStream(stream, call, answer);
+      else respondOnStream(stream, call, answer);
     }
   }
 
@@ -90,8 +93,8 @@ export function createPlannedServer({ calls, isSecure }: Plan, tls: TlsOptions):
   return { server: isSecure ? createSecureServer(tls, serve) : createServer(serve), streams, open };
 }
 
-function answerByStream(stream: Stream, call: Call, answer: Buffer): void {
-  const pieces = piecesOf(answer, call.pieceBytes);
+function respondOnStream(stream: Stream, call: Call, answer: Buffer): void {
+  const pieces = splitIntoPieces(answer, call.pieceBytes);
   let checksum = 0;
 
   function sendPieces(): void {
@@ -125,7 +128,7 @@ function answerByStream(stream: Stream, call: Call, answer: Buffer): void {
   });
 }
 
-async function answerByHttp1(
+async function respondOverHttp1(
   request: IncomingMessage,
   response: ServerResponse,
   call: Call,
@@ -137,9 +140,9 @@ async function answerByHttp1(
     if (call.isServerSlow) await nextTurn();
   }
   response.writeHead(200, { checksum });
-  await pipeline(Readable.from(piecesOf(answer, call.pieceBytes)), response);
+  await pipeline(Readable.from(splitIntoPieces(answer, call.pieceBytes)), response);
 }
 
-function* piecesOf(bytes: Buffer, pieceBytes: number): Generator<Buffer> {
+function* splitIntoPieces(bytes: Buffer, pieceBytes: number): Generator<Buffer> {
   for (let at = 0; at < bytes.length; at += pieceBytes) yield bytes.subarray(at, at + pieceBytes);
 }

@@ -4,13 +4,13 @@ import { pendingReports } from "../../../../../node/src/services/deployments/mem
 import type { Member, Replica } from "../../../../../node/src/services/deployments/tables.ts";
 
 const { signal } = new AbortController();
-const row = (its: Partial<Replica>) =>
-  ({ atMostOnce: true, stopAfterDisconnectMs: 30_000, state: "healthy", ...its }) as Replica;
+const row = (overrides: Partial<Replica>) =>
+  ({ atMostOnce: true, stopAfterDisconnectMs: 30_000, state: "healthy", ...overrides }) as Replica;
 const heardSince = (index: number) => ({ heardSince: index }) as Member;
 
 test("only the boot that the log names creates an at-most-once replica's container", async () => {
   const boot = createBoot();
-  const begins = (its: Partial<Replica>) => boot.begins(() => row(its), signal);
+  const begins = (overrides: Partial<Replica>) => boot.begins(() => row(overrides), signal);
   expect(await begins({ boot: boot.id })).toBe(true);
   expect(await begins({ boot: "a clone" })).toBe(false);
   expect(await begins({ boot: "a clone", atMostOnce: false })).toBe(true);
@@ -23,26 +23,26 @@ test("only the boot that the log names creates an at-most-once replica's contain
 test("a replica is reported gone immediately if it ran here, and after the stop timeout if another boot started it", () => {
   let nowMs = 0;
   const boot = createBoot(() => nowMs);
-  const goneOf = (its: Partial<Replica>, wasHere = false) => {
+  const countGone = (overrides: Partial<Replica>, wasHere = false) => {
     const report = () =>
       ({ state: "stopping", reason: null, exitCode: null, restarts: 0 }) as never;
     const keepers = new Map([["web/1-0", { report, isGone: () => true, wasHere: () => wasHere }]]);
-    return pendingReports(keepers, new Map([["web/1-0", row(its)]]), boot).gone.length;
+    return pendingReports(keepers, new Map([["web/1-0", row(overrides)]]), boot).gone.length;
   };
   boot.observe(heardSince(1));
   nowMs = 49_999;
   boot.observe(heardSince(1));
-  expect(goneOf({ boot: "a clone" })).toBe(0);
-  expect(goneOf({ boot: "a clone" }, true)).toBe(1);
-  expect(goneOf({ boot: "a clone", state: "lost" })).toBe(1);
-  expect(goneOf({ boot: "a clone", atMostOnce: false })).toBe(1);
-  expect(goneOf({ boot: null })).toBe(1);
-  expect(goneOf({ boot: boot.id })).toBe(1);
+  expect(countGone({ boot: "a clone" })).toBe(0);
+  expect(countGone({ boot: "a clone" }, true)).toBe(1);
+  expect(countGone({ boot: "a clone", state: "lost" })).toBe(1);
+  expect(countGone({ boot: "a clone", atMostOnce: false })).toBe(1);
+  expect(countGone({ boot: null })).toBe(1);
+  expect(countGone({ boot: boot.id })).toBe(1);
 
   // The other boot was heard in between.
   boot.observe(heardSince(9));
   nowMs += 49_999;
-  expect(goneOf({ boot: "a clone" })).toBe(0);
+  expect(countGone({ boot: "a clone" })).toBe(0);
   nowMs += 1;
-  expect(goneOf({ boot: "a clone" })).toBe(1);
+  expect(countGone({ boot: "a clone" })).toBe(1);
 });

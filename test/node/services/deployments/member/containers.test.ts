@@ -13,17 +13,17 @@ import { deploymentSpec } from "../../../../../node/src/services/deployments/spe
 import { temporaryFolder } from "../../../../support/folders.ts";
 
 const image = `web@sha256:${"4f".repeat(32)}`;
-const specOf = (its: object) => deploymentSpec.parse({ image, ...its });
+const createSpec = (overrides: object) => deploymentSpec.parse({ image, ...overrides });
 
-type Asked = { readonly body?: object; readonly query?: { readonly name?: string } };
+type EngineRequest = { readonly body?: object; readonly query?: { readonly name?: string } };
 
 /**
  * An engine that keeps the labels and the name of the container that it is asked to make.
  * @param taken a name that is in use
  */
-function hostOfOne(taken?: string): WorkloadHost & { nameOf: () => string | undefined } {
+function createFakeHost(taken?: string): WorkloadHost & { nameOf: () => string | undefined } {
   let [labels, name]: [object, string | undefined] = [{}, undefined];
-  const json = async (method: string, _path: string, { body, query }: Asked = {}) => {
+  const json = async (method: string, _path: string, { body, query }: EngineRequest = {}) => {
     if (method === "GET") return [{ Id: "1", ImageID: image, State: "running", Labels: labels }];
     if (query?.name === taken && taken !== undefined) throw new EngineError(409, "it is in use");
     [labels, name] = [(body as { readonly Labels: object }).Labels, query?.name];
@@ -34,10 +34,10 @@ function hostOfOne(taken?: string): WorkloadHost & { nameOf: () => string | unde
     machine: { toEnginePath: (folder: string) => folder, publishedAt: [] },
     label: "cluster=0123456789abcdef",
     nameOf: () => name,
-  } as unknown as ReturnType<typeof hostOfOne>;
+  } as unknown as ReturnType<typeof createFakeHost>;
 }
 
-const making = {
+const containerOptions = {
   place: "web/9-0",
   aloneMsMax: null,
   volumes: [],
@@ -47,12 +47,12 @@ const making = {
 };
 
 test("a container is labelled with its template's hash", async () => {
-  const workloadHost = hostOfOne();
-  const template = specOf({ command: ["serve"], replicas: 3 });
-  await createContainer(workloadHost, { ...making, template, image });
+  const workloadHost = createFakeHost();
+  const template = createSpec({ command: ["serve"], replicas: 3 });
+  await createContainer(workloadHost, { ...containerOptions, template, image });
   const its = (await listContainers(workloadHost)).get("web/9-0");
-  expect(its?.template).toBe(templateHash(specOf({ command: ["serve"] })));
-  expect(its?.template).not.toBe(templateHash(specOf({ command: ["serve", "-v"] })));
+  expect(its?.template).toBe(templateHash(createSpec({ command: ["serve"] })));
+  expect(its?.template).not.toBe(templateHash(createSpec({ command: ["serve", "-v"] })));
 });
 
 test("a template of release e48c7c7e keeps its hash, so that its containers and evidence stay valid", () => {
@@ -66,11 +66,11 @@ test("a template of release e48c7c7e keeps its hash, so that its containers and 
 });
 
 test("a container is named after its replica and member, unless that name is taken", async () => {
-  const wanted = { ...making, template: specOf({}), image };
-  const workloadHost = hostOfOne();
+  const wanted = { ...containerOptions, template: createSpec({}), image };
+  const workloadHost = createFakeHost();
   await createContainer(workloadHost, wanted);
   expect(workloadHost.nameOf()).toBe("web-9-0-012345");
-  const other = hostOfOne("web-9-0-012345");
+  const other = createFakeHost("web-9-0-012345");
   expect(await createContainer(other, wanted)).toBe("1");
   expect(other.nameOf()).toBeUndefined();
 });
@@ -80,15 +80,17 @@ test("engine errors are redacted for replicas with sealed variables, and passed 
     if (path === "/containers/create") throw new EngineError(400, "invalid variable: =opensesame");
     return [];
   };
-  const workloadHost = { ...hostOfOne(), engine: { json } } as unknown as WorkloadHost;
-  const make = (its: object) =>
-    createContainer(workloadHost, { ...making, template: specOf(its), image }).catch(
-      ({ message }) => message,
-    );
+  const workloadHost = { ...createFakeHost(), engine: { json } } as unknown as WorkloadHost;
+  const make = (overrides: object) =>
+    createContainer(workloadHost, {
+      ...containerOptions,
+      template: createSpec(overrides),
+      image,
+    }).catch(({ message }) => message);
   expect(await make({})).toBe("invalid variable: =opensesame");
-  const said = await make({ sealedEnv: "00" });
-  expect(said).toContain("with status 400");
-  expect(said).not.toContain("opensesame");
+  const errorMessage = await make({ sealedEnv: "00" });
+  expect(errorMessage).toContain("with status 400");
+  expect(errorMessage).not.toContain("opensesame");
 });
 
 test("a container does not see a folder that was removed and recreated", async () => {
@@ -101,10 +103,10 @@ test("a container does not see a folder that was removed and recreated", async (
 });
 
 test("a volume that the image declares may not hide part of a named volume, unless it is listed as writable", async () => {
-  const make = (path: string, its: object = {}) =>
-    createContainer(hostOfOne(), {
-      ...making,
-      template: specOf(its),
+  const make = (path: string, overrides: object = {}) =>
+    createContainer(createFakeHost(), {
+      ...containerOptions,
+      template: createSpec(overrides),
       image,
       volumes: ["/var/lib/db/data/"],
       mounts: [{ volume: "data", path }],

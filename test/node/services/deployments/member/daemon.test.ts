@@ -10,7 +10,7 @@ const workloadHost = {
   engine: { json: async () => ({ Descriptor: { digest } }) },
 } as unknown as WorkloadHost;
 
-const made = (generation: number) => {
+const createDeployments = (generation: number) => {
   const spec = deploymentSpec.parse({ image: "web:1" });
   const times = { createdMs: 0, changedMs: 0, wasHealthy: false };
   return new Map([["web", { name: "web", spec, image: null, generation, by: null, ...times }]]);
@@ -20,10 +20,10 @@ test("a tag is resolved immediately for a deployment that was removed and recrea
   const { at, cluster } = inMemory([deployments]);
   const images = createImageResolver(at(deployments, cluster.members[0] ?? "", async () => null));
   for (const generation of [1, 2]) {
-    const its = made(generation);
-    images.update(workloadHost, its);
+    const current = createDeployments(generation);
+    images.update(workloadHost, current);
     await expect
-      .poll(() => images.found({ deployments: its, waiting: new Map() }))
+      .poll(() => images.found({ deployments: current, waiting: new Map() }))
       .toEqual({ web: { generation, image: `web@${digest}`, reason: null } });
   }
 });

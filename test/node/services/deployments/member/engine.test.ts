@@ -10,10 +10,10 @@ import { createNetworks } from "../../../../../node/src/services/deployments/mem
 import { temporaryFolder } from "../../../../support/folders.ts";
 import { patienceMs } from "../../../../support/patience.ts";
 
-async function engineThat(answers: RequestListener): Promise<string> {
+async function startFakeEngine(listener: RequestListener): Promise<string> {
   const folder = temporaryFolder();
   const socket = join(folder, "engine.sock");
-  const server = createServer(answers);
+  const server = createServer(listener);
   await new Promise<void>((done) => server.listen(socket, done));
   onTestFinished(() => {
     server.closeAllConnections();
@@ -23,18 +23,18 @@ async function engineThat(answers: RequestListener): Promise<string> {
 }
 
 test("the client sends the request to the engine and returns its response", async () => {
-  const socket = await engineThat(async (request, response) => {
+  const socket = await startFakeEngine(async (request, response) => {
     const { method, url } = request;
     response.end(JSON.stringify({ method, url, body: (await request.toArray()).join("") }));
   });
-  const asked = { query: { filters: '{"label":["a=b&c"]}' }, body: { Image: "web" } };
-  const answer = await createEngineClient(socket).json("POST", "/containers/create", asked);
+  const call = { query: { filters: '{"label":["a=b&c"]}' }, body: { Image: "web" } };
+  const result = await createEngineClient(socket).json("POST", "/containers/create", call);
   const url = "/containers/create?filters=%7B%22label%22%3A%5B%22a%3Db%26c%22%5D%7D";
-  expect(answer).toEqual({ method: "POST", url, body: '{"Image":"web"}' });
+  expect(result).toEqual({ method: "POST", url, body: '{"Image":"web"}' });
 });
 
 test("an engine error carries the engine's message", async () => {
-  const socket = await engineThat((_, response) =>
+  const socket = await startFakeEngine((_, response) =>
     response.writeHead(409).end('{"message":"port is already allocated"}'),
   );
   const refused = { status: 409, message: "port is already allocated" };
@@ -57,10 +57,10 @@ test.each([
   ],
 ] satisfies [string, RequestListener, RegExp, number][])(
   "an engine that %s is unreachable",
-  async (_, does, message, silenceMsMax) => {
-    const engine = createEngineClient(await engineThat(does));
-    const asked = engine.json("GET", "/info", { silenceMsMax });
-    await expect(asked).rejects.toMatchObject({
+  async (_, handler, message, silenceMsMax) => {
+    const engine = createEngineClient(await startFakeEngine(handler));
+    const call = engine.json("GET", "/info", { silenceMsMax });
+    await expect(call).rejects.toMatchObject({
       status: 0,
       message: expect.stringMatching(message),
     });
@@ -68,18 +68,18 @@ test.each([
 );
 
 test("a missing socket is unreachable, and a server that is not an engine gives no capacity", async () => {
-  const asked = createEngineClient("/nowhere/engine.sock").json("GET", "/info");
-  await expect(asked).rejects.toMatchObject({
+  const call = createEngineClient("/nowhere/engine.sock").json("GET", "/info");
+  await expect(call).rejects.toMatchObject({
     status: 0,
     message: expect.stringContaining("ENOENT"),
   });
-  const socket = await engineThat((_, response) => response.end('{"NCPU":"two"}'));
-  const whose = { endpoint: "http://127.0.0.1:8081", folder: "/data" };
-  await expect(findWorkloadHost(socket, whose)).rejects.toThrow("is not a container engine");
+  const socket = await startFakeEngine((_, response) => response.end('{"NCPU":"two"}'));
+  const owner = { endpoint: "http://127.0.0.1:8081", folder: "/data" };
+  await expect(findWorkloadHost(socket, owner)).rejects.toThrow("is not a container engine");
 });
 
 test("response bytes beyond the limit are dropped", async () => {
-  const socket = await engineThat((_, response) => response.end("a".repeat(1_000_000)));
+  const socket = await startFakeEngine((_, response) => response.end("a".repeat(1_000_000)));
   expect(await createEngineClient(socket).bytes("GET", "/logs", {}, 10)).toEqual(
     Buffer.from("a".repeat(10)),
   );
@@ -97,17 +97,24 @@ test.each([
   [null, 819],
   [100, 100],
   [5_000, 1_024],
-])("a member with 1024 MB that is configured to lend %j lends %i", async (told, memoryMb) => {
-  const socket = await engineThat(({ url = "" }, response) => {
-    response.statusCode = url.startsWith("/containers/") ? 404 : 200;
-    response.end(JSON.stringify({ NCPU: 2, MemTotal: 2 ** 30 }));
-  });
-  const found = await findWorkloadHost(socket, { endpoint: "http://a", folder: "/" }, told);
-  expect(found.capacity).toEqual({ cpu: 2, memoryMb });
-});
+])(
+  "a member with 1024 MB that is configured to lend %j lends %i",
+  async (configuredMb, memoryMb) => {
+    const socket = await startFakeEngine(({ url = "" }, response) => {
+      response.statusCode = url.startsWith("/containers/") ? 404 : 200;
+      response.end(JSON.stringify({ NCPU: 2, MemTotal: 2 ** 30 }));
+    });
+    const found = await findWorkloadHost(
+      socket,
+      { endpoint: "http://a", folder: "/" },
+      configuredMb,
+    );
+    expect(found.capacity).toEqual({ cpu: 2, memoryMb });
+  },
+);
 
 test("Podman is refused", async () => {
-  const socket = await engineThat(({ url }, response) => {
+  const socket = await startFakeEngine(({ url }, response) => {
     const version = { Components: [{ Name: "Podman Engine", Version: "4.3.1" }] };
     response.end(JSON.stringify(url === "/version?" ? version : { NCPU: 2, MemTotal: 2 ** 30 }));
   });
@@ -117,7 +124,7 @@ test("Podman is refused", async () => {
 
 test("a network is refused if the engine dropped one of its options", async () => {
   const networks: object[] = [];
-  const socket = await engineThat(({ method }, response) => {
+  const socket = await startFakeEngine(({ method }, response) => {
     if (method === "POST") networks.push({ Name: "dstack-cluster-a-closed", Options: {} });
     response.end(JSON.stringify(method === "POST" ? { Id: "1" } : networks));
   });
@@ -131,7 +138,7 @@ test("a network is refused if the engine dropped one of its options", async () =
 
 test("a replica with uses but no egress sends packets from an address that gets no replies", async () => {
   const networks: object[] = [];
-  const socket = await engineThat(async (request, response) => {
+  const socket = await startFakeEngine(async (request, response) => {
     const body = Buffer.concat(await request.toArray()).toString();
     if (request.method === "POST") networks.push(JSON.parse(body));
     response.end(JSON.stringify(networks));

@@ -25,7 +25,7 @@ const hour = 3_600_000;
 type Container = { readonly Id: string; readonly Labels: object; readonly Command: string };
 
 /** @returns the guard's folder, and the containers that it has removed */
-async function guardOn(containers: readonly Container[]) {
+async function startGuard(containers: readonly Container[]) {
   const folder = temporaryFolder();
   const removed: string[] = [];
   // Serialized beforehand: on a busy machine that takes longer than the guard waits for a response.
@@ -50,8 +50,8 @@ async function guardOn(containers: readonly Container[]) {
   });
   const socket = join(folder, "engine.sock");
   await new Promise<void>((resolve) => server.listen(socket, resolve));
-  const asked = [...flags, program, role, socket, label, String(nowMs() - hour)];
-  const guard = spawn(process.execPath, asked, { cwd: folder, stdio: "inherit" });
+  const args = [...flags, program, role, socket, label, String(nowMs() - hour)];
+  const guard = spawn(process.execPath, args, { cwd: folder, stdio: "inherit" });
   onTestFinished(() => {
     guard.kill("SIGKILL");
     server.closeAllConnections();
@@ -60,27 +60,31 @@ async function guardOn(containers: readonly Container[]) {
   return { folder, removed };
 }
 
-function containerOf(Id: string, its: object, commandMiB: number): Container {
-  const Labels = { "dstack-cluster.node": "1", "dstack-cluster.replica": `web/${Id}`, ...its };
+function createContainer(Id: string, extraLabels: object, commandMiB: number): Container {
+  const Labels = {
+    "dstack-cluster.node": "1",
+    "dstack-cluster.replica": `web/${Id}`,
+    ...extraLabels,
+  };
   return { Id, Labels, Command: "a".repeat(commandMiB * 2 ** 20) };
 }
 
 test("the guard removes a disconnected member's guarded containers, even if others have very long commands", async () => {
-  const { removed } = await guardOn([
-    containerOf("1-0", {}, 20),
-    containerOf("2-0", { [aloneLabel]: "5000" }, 15),
+  const { removed } = await startGuard([
+    createContainer("1-0", {}, 20),
+    createContainer("2-0", { [aloneLabel]: "5000" }, 15),
   ]);
   await expect.poll(() => removed, patience).toContain("/containers/2-0");
   expect(removed).not.toContain("/containers/1-0");
 });
 
 test("the guard reports a container list that is too long to read", async () => {
-  const { folder } = await guardOn([containerOf("2-0", { [aloneLabel]: "5000" }, 17)]);
-  const answer = () =>
+  const { folder } = await startGuard([createContainer("2-0", { [aloneLabel]: "5000" }, 17)]);
+  const queryGuard = () =>
     new Promise((resolve) => {
       const asked = connect(join(folder, guardSocket), () => asked.write("0"));
-      asked.on("data", (said) => resolve(String(said)));
+      asked.on("data", (chunk) => resolve(String(chunk)));
       asked.on("error", resolve);
     });
-  await expect.poll(answer, patience).toMatch(/with more than 16777216 bytes$/);
+  await expect.poll(queryGuard, patience).toMatch(/with more than 16777216 bytes$/);
 });

@@ -7,15 +7,16 @@ import { patienceMs } from "../../../../support/patience.ts";
 import { listenLocally, portOf } from "../../../../support/servers.ts";
 
 const { signal } = new AbortController();
-type Asked = Parameters<typeof createHealthCheck>;
-const ask = (health: Asked[0], its: Asked[1]) => createHealthCheck(health, its)(signal);
+type CheckParameters = Parameters<typeof createHealthCheck>;
+const runCheck = (health: CheckParameters[0], target: CheckParameters[1]) =>
+  createHealthCheck(health, target)(signal);
 
-const often = { everyMs: 100, timeoutMs: patienceMs, failuresMax: 3, startMs: 0 };
+const timing = { everyMs: 100, timeoutMs: patienceMs, failuresMax: 3, startMs: 0 };
 const port = 8_000;
-const http = (path: string) => ({ kind: "http" as const, port, path, ...often });
+const http = (path: string) => ({ kind: "http" as const, port, path, ...timing });
 const server = createServer(({ url, headers }, response) => {
-  const ofName = headers.host === "shop.example" ? 200 : 400;
-  const status = url === "/up" ? ofName : Number(url?.slice(1));
+  const statusByHost = headers.host === "shop.example" ? 200 : 400;
+  const status = url === "/up" ? statusByHost : Number(url?.slice(1));
   if (status > 0) response.writeHead(status).end();
 });
 let published: number;
@@ -30,23 +31,23 @@ afterAll(() => {
 });
 
 /** @param exitCode the exit code of a command in the container */
-function reached(exitCode = 0) {
-  const said = Buffer.from([1, 0, 0, 0, 0, 0, 0, 4, ...Buffer.from("oops")]);
-  const answers = { Id: "1", ExitCode: exitCode };
+function createTarget(exitCode = 0) {
+  const output = Buffer.from([1, 0, 0, 0, 0, 0, 0, 4, ...Buffer.from("oops")]);
+  const execResult = { Id: "1", ExitCode: exitCode };
   return {
-    engine: { json: async <Answer>() => answers as Answer, bytes: async () => said },
+    engine: { json: async <Result>() => execResult as Result, bytes: async () => output },
     container: "web",
-    addressOf: (its: number) => ({ host: "127.0.0.1", port: its === port ? published : 1 }),
+    addressOf: (target: number) => ({ host: "127.0.0.1", port: target === port ? published : 1 }),
   };
 }
 
 test.each([200, 204, 302])("a response with status %i is healthy", async (status) => {
-  await ask(http(`/${status}`), reached());
+  await runCheck(http(`/${status}`), createTarget());
 });
 
 test("an HTTP check sends the configured Host header", async () => {
-  await expect(ask(http("/up"), reached())).rejects.toThrow("/up answered 400");
-  await ask({ ...http("/up"), host: "shop.example" }, reached());
+  await expect(runCheck(http("/up"), createTarget())).rejects.toThrow("/up answered 400");
+  await runCheck({ ...http("/up"), host: "shop.example" }, createTarget());
 });
 
 test.each([
@@ -54,55 +55,60 @@ test.each([
   [http("/500"), "port 8000: /500 answered 500"],
   [{ ...http("/"), timeoutMs: 200 }, "no answer in 200 ms"],
   [
-    { kind: "tcp" as const, ...often, port: 1 },
+    { kind: "tcp" as const, ...timing, port: 1 },
     "port 1: no answer; expected the container to listen at 0.0.0.0:1",
   ],
 ])("a failed check reports the reason: %j", async (health, message) => {
-  await expect(ask(health, reached())).rejects.toThrow(message);
+  await expect(runCheck(health, createTarget())).rejects.toThrow(message);
 });
 
 test("a TCP check fails if the engine's proxy hangs up, and passes if the server speaks first", async () => {
   const greeted = async (greet: (caller: Socket) => void) => {
     const front = createTcpServer(greet);
     const address = { host: "127.0.0.1", port: await listenLocally(front) };
-    await ask({ kind: "tcp", port, ...often }, { ...reached(), addressOf: () => address });
+    await runCheck(
+      { kind: "tcp", port, ...timing },
+      { ...createTarget(), addressOf: () => address },
+    );
   };
   await greeted((caller) => caller.end("220 ready"));
   await expect(greeted((caller) => caller.end())).rejects.toThrow("port 8000: no answer; expected");
 });
 
 test("a port that accepts connections is healthy, and so is a command that exits with 0", async () => {
-  await ask({ kind: "tcp", port, ...often }, reached());
-  const health = { kind: "exec" as const, command: ["pg_isready"], ...often };
-  await ask(health, reached());
-  await expect(ask(health, reached(2))).rejects.toThrow("pg_isready ended with 2: oops");
-  const away = {
+  await runCheck({ kind: "tcp", port, ...timing }, createTarget());
+  const health = { kind: "exec" as const, command: ["pg_isready"], ...timing };
+  await runCheck(health, createTarget());
+  await expect(runCheck(health, createTarget(2))).rejects.toThrow("pg_isready ended with 2: oops");
+  const unreachableEngine = {
     json: () => Promise.reject(new EngineError(0, "it is away")),
-    bytes: reached().engine.bytes,
+    bytes: createTarget().engine.bytes,
   };
-  await expect(ask(health, { ...reached(), engine: away })).rejects.toThrow("it is away");
+  await expect(runCheck(health, { ...createTarget(), engine: unreachableEngine })).rejects.toThrow(
+    "it is away",
+  );
 });
 
 test("a command that hangs is not started again before it has ended", async () => {
-  let [begun, isRunning] = [0, false];
+  let [started, isRunning] = [0, false];
   const engine = {
-    async json<Answer>(method: string): Promise<Answer> {
-      if (method === "POST") begun += 1;
-      return { Id: "1", Running: isRunning, ExitCode: 0 } as Answer;
+    async json<Result>(method: string): Promise<Result> {
+      if (method === "POST") started += 1;
+      return { Id: "1", Running: isRunning, ExitCode: 0 } as Result;
     },
     bytes: (_method: string, _path: string, { signal }: { signal?: AbortSignal } = {}) =>
       new Promise<Buffer>((resolve, reject) => {
-        if (begun > 1) return resolve(Buffer.alloc(0));
+        if (started > 1) return resolve(Buffer.alloc(0));
         isRunning = true;
         signal?.addEventListener("abort", () => reject(signal.reason));
       }),
   };
-  const health = { kind: "exec" as const, command: ["pg_isready"], ...often, timeoutMs: 200 };
-  const check = createHealthCheck(health, { ...reached(), engine });
+  const health = { kind: "exec" as const, command: ["pg_isready"], ...timing, timeoutMs: 200 };
+  const check = createHealthCheck(health, { ...createTarget(), engine });
   await expect(check(signal)).rejects.toThrow("no answer in 200 ms");
   await expect(check(signal)).rejects.toThrow("pg_isready has not ended since an earlier check");
-  expect(begun).toBe(1);
+  expect(started).toBe(1);
   isRunning = false;
   await check(signal);
-  expect(begun).toBe(2);
+  expect(started).toBe(2);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createLastHeard } from "../../../../../node/src/services/deployments/member/lastHeard.ts";
 
-function listener() {
+function createObserver() {
   let nowMs = 1_000_000;
   const silence = createLastHeard(() => nowMs);
   const other = (beat: string, silentMs = 0) => [
@@ -27,7 +27,7 @@ function listener() {
 }
 
 test("a member counts as silent 10 s after its last heartbeat", () => {
-  const { after } = listener();
+  const { after } = createObserver();
   expect(after(0, "1")).toEqual({});
   expect(after(9_999, "2")).toEqual({});
   expect(after(9_999, "2")).toEqual({});
@@ -35,14 +35,14 @@ test("a member counts as silent 10 s after its last heartbeat", () => {
 });
 
 test("a silence is reported again once it has grown by 5 s", () => {
-  const { after } = listener();
+  const { after } = createObserver();
   after(0, "1");
   expect(after(12_000, "1", 10_000)).toEqual({});
   expect(after(3_000, "1", 10_000)).toEqual({ "0xb": { beat: "1", ms: 15_000 } });
 });
 
 test("a member that was disconnected measures silence from when it reconnected", () => {
-  const { silence, after } = listener();
+  const { silence, after } = createObserver();
   after(0, "1");
   silence.reset();
   expect(after(60_000, "1")).toEqual({});

@@ -8,7 +8,7 @@ import { deploymentSpec } from "../../../../../node/src/services/deployments/spe
 test("evidence states the latest desired state, not the member's stale copy", async () => {
   let replicas = 1;
   const image = `web@sha256:${"4f".repeat(32)}`;
-  const deploymentOf = (name: string) => {
+  const findDeployment = (name: string) => {
     return name === "web" ? { image, spec: deploymentSpec.parse({ image, replicas }) } : undefined;
   };
   const at = {
@@ -17,19 +17,19 @@ test("evidence states the latest desired state, not the member's stale copy", as
     async catchUp() {
       replicas = 2;
     },
-    read: (look: (c: object) => unknown) => look({ deployments: { get: deploymentOf } }),
+    read: (reader: (c: object) => unknown) => reader({ deployments: { get: findDeployment } }),
     quote: async () => ({ quote: "00", eventLog: "[]" }),
   } as unknown as Parameters<typeof handlePeerQuery>[1];
-  const deploymentIn = async (name: string) => {
-    const answer = await handlePeerQuery(
+  const queryDeployment = async (name: string) => {
+    const response = await handlePeerQuery(
       Buffer.from(JSON.stringify({ name, nonce: "aa" })),
       at,
       null,
     );
-    return JSON.parse(JSON.parse(Buffer.from(answer).toString()).text).deployment;
+    return JSON.parse(JSON.parse(Buffer.from(response).toString()).text).deployment;
   };
-  expect(await deploymentIn("web")).toMatchObject({ name: "web", image, replicas: 2 });
-  expect(await deploymentIn("gone")).toBeNull();
+  expect(await queryDeployment("web")).toMatchObject({ name: "web", image, replicas: 2 });
+  expect(await queryDeployment("gone")).toBeNull();
 });
 
 test("a replica's output cannot imitate another replica's header", () => {

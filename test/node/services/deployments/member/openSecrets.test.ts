@@ -7,7 +7,7 @@ import { type Env, sealEnv, serveEnvKey } from "../../../../../node/src/services
 const chain = { chainId: 31_337, contract: `0x${"c".repeat(40)}`, confirmations: 1 };
 const at = { chain, secret: async () => "11".repeat(32), sign: () => "" };
 
-async function opened(env: Env): Promise<Env> {
+async function sealAndDecrypt(env: Env): Promise<Env> {
   const { publicKey } = (await (await serveEnvKey(at, "deployments")).json()) as {
     publicKey: string;
   };
@@ -18,13 +18,13 @@ async function opened(env: Env): Promise<Env> {
 }
 
 test("sealed variables win over plain ones", async () => {
-  expect(await opened({ B: "secret" })).toEqual({ A: "1", B: "secret" });
+  expect(await sealAndDecrypt({ B: "secret" })).toEqual({ A: "1", B: "secret" });
 });
 
 test.each<Env>([{ A: "sec\0ret" }, { "": "secret" }, { "A=B": "secret" }, { "A\0": "secret" }])(
   "invalid sealed variables are refused without quoting them: %j",
   async (env) => {
-    const refusal = await opened(env).catch((error: Error) => error.message);
+    const refusal = await sealAndDecrypt(env).catch((error: Error) => error.message);
     expect(refusal).toMatch(/^expected sealed variables that a program can have/);
     expect(refusal).not.toMatch(/sec|ret/);
   },

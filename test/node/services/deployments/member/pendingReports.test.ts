@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { pendingWithoutEngine } from "../../../../../node/src/services/deployments/member/pendingReports.ts";
 import type { Replica } from "../../../../../node/src/services/deployments/tables.ts";
 
-const replica = (its: Partial<Replica>) =>
-  ({ state: "healthy", reason: null, stopAfterDisconnectMs: null, ...its }) as Replica;
+const replica = (overrides: Partial<Replica>) =>
+  ({ state: "healthy", reason: null, stopAfterDisconnectMs: null, ...overrides }) as Replica;
 const reason = "it has no container engine";
 
 test("a member without an engine gives up its replicas, except those that must not run twice", () => {
@@ -12,10 +12,10 @@ test("a member without an engine gives up its replicas, except those that must n
     ["once/2-0", replica({ stopAfterDisconnectMs: 30_000 })],
     ["old/3-0", replica({ state: "lost" })],
   ]);
-  const said = pendingWithoutEngine(own, reason);
-  expect(said.gone).toEqual(["web/1-0"]);
-  expect(said.replicas).toMatchObject({ "once/2-0": { state: "exited", reason, urls: [] } });
-  expect(Object.keys(said.replicas)).toEqual(["once/2-0"]);
+  const pending = pendingWithoutEngine(own, reason);
+  expect(pending.gone).toEqual(["web/1-0"]);
+  expect(pending.replicas).toMatchObject({ "once/2-0": { state: "exited", reason, urls: [] } });
+  expect(Object.keys(pending.replicas)).toEqual(["once/2-0"]);
 });
 
 test("a member without an engine reports a waiting replica only once", () => {

@@ -13,7 +13,7 @@ import { temporaryFolder } from "../../../../support/folders.ts";
 
 test("the guard's image is created once per machine", async () => {
   let images = 0;
-  const answers = (path: string) => {
+  const respond = (path: string) => {
     if (path.startsWith("/images/") && images === 0) throw new EngineError(404, "no such image");
     return path === "/containers/create" ? { Id: "1" } : [];
   };
@@ -22,7 +22,7 @@ test("the guard's image is created once per machine", async () => {
     const guard = createServer((node) => node.once("data", () => node.end(role)));
     onTestFinished(() => void guard.close());
     const engine = {
-      json: async (_method: string, path: string) => answers(path),
+      json: async (_method: string, path: string) => respond(path),
       async bytes(_method: string, path: string) {
         if (path === "/images/create") images += 1;
         if (path === "/containers/1/start") guard.listen(join(folder, guardSocket));

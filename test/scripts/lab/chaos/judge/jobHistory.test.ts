@@ -18,11 +18,11 @@ const claim = (fence: number, invoked: number, job = "j1"): JobClaim => {
 };
 const row = (from: string | null, to: string, event: string) =>
   ({ from, to, event, worker }) as HistoryEntry;
-const job = (given: Partial<Job>) =>
-  ({ id: "j1", creator, worker, endsAt: 20, leaseEndsMs: null, events: 2, ...given }) as Job;
+const job = (overrides: Partial<Job>) =>
+  ({ id: "j1", creator, worker, endsAt: 20, leaseEndsMs: null, events: 2, ...overrides }) as Job;
 
 /** One finished job, and one that waits. */
-const books: JobRecords = {
+const records: JobRecords = {
   ...emptyJobRecords,
   chainNow: 10,
   nowMs: 10_000,
@@ -42,32 +42,32 @@ const books: JobRecords = {
     [`${worker}/2`, { delta: 20 } as Change],
   ]),
 };
-const good: JobHistory = {
+const validHistory: JobHistory = {
   created: [{ id: "j1", creator }],
   claims: [claim(7, 0)],
   submissions: [claim(7, 2)],
   endings: [{ id: "j1", status: "confirmed" }],
-  books,
+  books: records,
 };
 
-const withBooks = (given: Partial<JobRecords>): JobHistory => {
-  return { ...good, books: { ...books, ...given } };
+const withRecords = (overrides: Partial<JobRecords>): JobHistory => {
+  return { ...validHistory, books: { ...records, ...overrides } };
 };
-const withRow = (id: string, its: HistoryEntry) =>
-  withBooks({ history: new Map([...books.history, [id, its]]) });
+const withRow = (id: string, entry: HistoryEntry) =>
+  withRecords({ history: new Map([...records.history, [id, entry]]) });
 
-const nothing = { violations: [], unknown: [] };
+const noFindings = { violations: [], unknown: [] };
 
 test("a correct job history passes all checks", () => {
-  expect(checkJobEndings(good)).toEqual(nothing);
-  expect(checkJobTotals(good)).toEqual(nothing);
-  expect(findFenceViolations(good)).toEqual([]);
+  expect(checkJobEndings(validHistory)).toEqual(noFindings);
+  expect(checkJobTotals(validHistory)).toEqual(noFindings);
+  expect(findFenceViolations(validHistory)).toEqual([]);
 });
 
 test("a lost job or a changed final status is a violation", () => {
-  const lost = { ...good, created: [{ id: "j3", creator }] };
+  const lost = { ...validHistory, created: [{ id: "j3", creator }] };
   expect(checkJobEndings(lost).violations).toEqual(["j3 was taken from 0xc1, and is not there"]);
-  const other = { ...good, endings: [{ id: "j1", status: "failed" }] };
+  const other = { ...validHistory, endings: [{ id: "j1", status: "failed" }] };
   expect(checkJobEndings(other).violations).toEqual(["j1 was failed, and is confirmed"]);
 });
 
@@ -82,16 +82,16 @@ test("a job that ends twice or has gaps in its history is a violation", () => {
 });
 
 test("a job past its deadline or a claim past its lease is a violation", () => {
-  expect(checkJobEndings(withBooks({ chainNow: 20 })).violations).toEqual([
+  expect(checkJobEndings(withRecords({ chainNow: 20 })).violations).toEqual([
     "j2 is open still: its time was over at 20",
   ]);
   const silent = job({ id: "j2", status: "open", events: 1, leaseEndsMs: 9_000 });
-  const jobs = new Map([...books.jobs, ["j2", silent]]);
-  expect(checkJobEndings(withBooks({ jobs })).violations).toHaveLength(1);
+  const jobs = new Map([...records.jobs, ["j2", silent]]);
+  expect(checkJobEndings(withRecords({ jobs })).violations).toHaveLength(1);
 });
 
 test("the job checks are unknown if no node returns its records", () => {
-  const silent = { ...good, books: { unseen: "node1: client.timeout" } };
+  const silent = { ...validHistory, books: { unseen: "node1: client.timeout" } };
   const unknown = ["no node returned its job records (node1: client.timeout)"];
   expect(checkJobEndings(silent)).toEqual({ violations: [], unknown });
   expect(checkJobTotals(silent)).toEqual({ violations: [], unknown });
@@ -99,22 +99,22 @@ test("the job checks are unknown if no node returns its records", () => {
 
 test("fences must increase, and only a result under the latest fence counts", () => {
   expect(
-    findFenceViolations({ ...good, claims: [claim(7, 0), claim(6, 5)], submissions: [] }),
+    findFenceViolations({ ...validHistory, claims: [claim(7, 0), claim(6, 5)], submissions: [] }),
   ).toEqual(["j1 had version 7 before 6 was asked for"]);
-  const late = { ...good, claims: [claim(7, 0), claim(9, 2)], submissions: [claim(7, 5)] };
+  const late = { ...validHistory, claims: [claim(7, 0), claim(9, 2)], submissions: [claim(7, 5)] };
   expect(findFenceViolations(late)).toEqual(["j1 was submitted under 7, after 9 was given"]);
-  const twice = { ...good, submissions: [claim(7, 2), claim(7, 5)] };
+  const twice = { ...validHistory, submissions: [claim(7, 2), claim(7, 5)] };
   expect(findFenceViolations(twice)).toEqual(["j1 was submitted under 7 and 7"]);
 });
 
 test("reputation, completed jobs and totals must match the histories", () => {
-  const its = { address: worker, reputation: 540, jobsCompleted: 2 } as Worker;
-  expect(checkJobTotals(withBooks({ workers: new Map([[worker, its]]) })).violations).toEqual([
+  const entry = { address: worker, reputation: 540, jobsCompleted: 2 } as Worker;
+  expect(checkJobTotals(withRecords({ workers: new Map([[worker, entry]]) })).violations).toEqual([
     "0xa1 has the reputation 540, by its history 520",
     "0xa1 is said to have done 2 jobs, and did 1",
   ]);
   expect(
-    checkJobTotals(withBooks({ totals: { ...noTotals, jobs: 2, attempts: 1 } })).violations,
+    checkJobTotals(withRecords({ totals: { ...noTotals, jobs: 2, attempts: 1 } })).violations,
   ).toEqual([
     "the totals say undefined for confirmed, the history 1",
     "the totals say undefined for open, the history 1",

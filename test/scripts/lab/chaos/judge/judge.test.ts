@@ -11,7 +11,7 @@ import {
   withOperation,
 } from "./history.ts";
 
-const findingsOf = (evidence: Evidence) =>
+const listFindings = (evidence: Evidence) =>
   judge(evidence).findings.map(({ check, text }) => `${check}: ${text}`);
 
 test("a linearizable run passes every check", () => {
@@ -22,35 +22,35 @@ test("a linearizable run passes every check", () => {
 
 test("an acknowledged write that is in no log is lost", () => {
   const evidence = { ...validEvidence, operations: [increment(9, [0, 5], { value: 9, index: 3 })] };
-  expect(findingsOf(evidence)).toContain(
+  expect(listFindings(evidence)).toContain(
     "no acknowledged write lost: write 9 (by 9, acknowledged at 3) is in no log",
   );
 });
 
 test("an acknowledged write at another log index counts as lost", () => {
-  expect(findingsOf(withOperation(3, { index: 5 }))).toEqual([
+  expect(listFindings(withOperation(3, { index: 5 }))).toEqual([
     "no acknowledged write lost: write 3 (by 3) was acknowledged at 5 with 5, but the log has it at 4 with 5",
   ]);
 });
 
 test("a read that misses an earlier acknowledged write is stale", () => {
-  expect(findingsOf(withOperation(1_001, { value: 0, index: 2 }))).toEqual([
+  expect(listFindings(withOperation(1_001, { value: 0, index: 2 }))).toEqual([
     "linearizable: it went back: operation 2 (increment to 2) ended before operation 1001 (read to 0) began",
   ]);
 });
 
 test("a read of a value that never existed is a violation, even if it is local", () => {
-  expect(findingsOf(withOperation(1_003, { value: 4 }))).toEqual([
+  expect(listFindings(withOperation(1_003, { value: 4 }))).toEqual([
     "reads show a state there was: local-read 1003 at node 3 showed 4 as of 5: it was 5",
   ]);
 });
 
 test("a local read may be stale", () => {
-  expect(findingsOf(withOperation(1_003, { value: 2, index: 3 }))).toEqual([]);
+  expect(listFindings(withOperation(1_003, { value: 2, index: 3 }))).toEqual([]);
 });
 
 test("an increment that was applied twice is a violation", () => {
-  expect(findingsOf(withEntry(5, { count: 8 }))).toContain(
+  expect(listFindings(withEntry(5, { count: 8 }))).toContain(
     "each write at most once: entry 5 adds 3 again: it was added at 4",
   );
 });
@@ -58,20 +58,20 @@ test("an increment that was applied twice is a violation", () => {
 test("two increments from the same value are a lost update", () => {
   const twice = increment(4, [30, 35], { value: 6, index: 7 });
   const evidence = { ...validEvidence, operations: [...validEvidence.operations, twice] };
-  expect(findingsOf(evidence)).toContain(
+  expect(listFindings(evidence)).toContain(
     "linearizable: two increments took the same step: operation 3 (increment to 5) ended before operation 4 (increment to 6) began",
   );
 });
 
 test("a write that was definitely rejected must not be applied", () => {
-  expect(findingsOf(withOperation(30, { outcome: "failed", error: "leader.unknown" }))).toEqual([
+  expect(listFindings(withOperation(30, { outcome: "failed", error: "leader.unknown" }))).toEqual([
     "each write at most once: write 30 was refused for good (leader.unknown), but stands at 6",
   ]);
 });
 
 test("an entry that no client requested is a violation", () => {
   const operations = validEvidence.operations.filter(({ id }) => id !== 30);
-  expect(findingsOf({ ...validEvidence, operations })).toContain(
+  expect(listFindings({ ...validEvidence, operations })).toContain(
     "each write at most once: entry 6 adds 30, which nobody asked for",
   );
 });
@@ -79,25 +79,25 @@ test("an entry that no client requested is a violation", () => {
 test("a repeated request gets the first response and is not applied again", () => {
   const again = increment(2, [94, 98], { id: 77, kind: "repeat", value: 2, index: 3 });
   expect(
-    findingsOf({ ...validEvidence, operations: [...validEvidence.operations, again] }),
+    listFindings({ ...validEvidence, operations: [...validEvidence.operations, again] }),
   ).toEqual([]);
-  const anew = { ...again, value: 37, index: 7 };
-  expect(findingsOf({ ...validEvidence, operations: [...validEvidence.operations, anew] })).toEqual(
-    [
-      "no acknowledged write lost: write 77 (by 2) was acknowledged at 7 with 37, but the log has it at 3 with 2",
-    ],
-  );
+  const appliedAgain = { ...again, value: 37, index: 7 };
+  expect(
+    listFindings({ ...validEvidence, operations: [...validEvidence.operations, appliedAgain] }),
+  ).toEqual([
+    "no acknowledged write lost: write 77 (by 2) was acknowledged at 7 with 37, but the log has it at 3 with 2",
+  ]);
 });
 
 test("nodes whose logs differ are named", () => {
   const conflicts = [{ index: 4, nodes: [0, 2], what: "hash aa and bb" }] as const;
-  expect(findingsOf({ ...validEvidence, conflicts })).toEqual([
+  expect(listFindings({ ...validEvidence, conflicts })).toEqual([
     "logs equal: nodes 1 and 3 differ at 4: hash aa and bb",
   ]);
 });
 
 test("a term that decreases along the log is a violation", () => {
-  expect(findingsOf(withEntry(3, { term: 2 }))).toEqual([
+  expect(listFindings(withEntry(3, { term: 2 }))).toEqual([
     "logs equal: the term falls from 2 to 1 at 4",
   ]);
 });
@@ -105,33 +105,33 @@ test("a term that decreases along the log is a violation", () => {
 test("a node that ends with a different state or checkpoint, or lags behind, is named", () => {
   const [first, second, third] = validEvidence.finals;
   if (first === undefined || second === undefined || third === undefined) throw new Error("three");
-  const finalsAre = (...finals: typeof validEvidence.finals) =>
-    findingsOf({ ...validEvidence, finals });
-  expect(finalsAre(first, { ...second, value: 34 }, third)).toEqual([
+  const judgeFinalStates = (...finals: typeof validEvidence.finals) =>
+    listFindings({ ...validEvidence, finals });
+  expect(judgeFinalStates(first, { ...second, value: 34 }, third)).toEqual([
     "states equal: node2 ends with 34, not 35",
   ]);
-  expect(finalsAre(first, second, { ...third, appliedIndex: 5 })).toEqual([
+  expect(judgeFinalStates(first, second, { ...third, appliedIndex: 5 })).toEqual([
     "states equal: node3 ends at 5, others at 6",
   ]);
   const other = { index: 4, logRoot: "0x11", stateHash: "0x33" };
-  expect(finalsAre(first, second, { ...third, checkpoint: other })).toEqual([
+  expect(judgeFinalStates(first, second, { ...third, checkpoint: other })).toEqual([
     "states equal: node3: checkpoint 4 log 0x11 state 0x33; node1: 4 log 0x11 state 0x22",
   ]);
 });
 
 test("two leaders in one term are a violation, even if they are two boots of one node", () => {
   const elections = [...validEvidence.elections, { node: "node3", boot: "19", term: 2 }];
-  expect(findingsOf({ ...validEvidence, elections })).toEqual([
+  expect(listFindings({ ...validEvidence, elections })).toEqual([
     "one leader a term: term 2: node2 (18) and node3 (19)",
   ]);
   const boots = [...validEvidence.elections, { node: "node2", boot: "20", term: 2 }];
-  expect(findingsOf({ ...validEvidence, elections: boots })).toEqual([
+  expect(listFindings({ ...validEvidence, elections: boots })).toEqual([
     "one leader a term: term 2: node2 (18) and node2 (20)",
   ]);
 });
 
 test("a term that the chain skips or repeats is caught", () => {
-  expect(findingsOf({ ...validEvidence, mandates: [1, 3] })).toEqual([
+  expect(listFindings({ ...validEvidence, mandates: [1, 3] })).toEqual([
     "mandates in order on-chain: 2 was to begin, not 3",
   ]);
 });
@@ -141,7 +141,7 @@ test("a node that exits for a broken invariant is a violation, and a replaced on
     ...validEvidence.endings,
     { node: "node1", exitCode: 70, why: "two logs differ" },
   ];
-  expect(findingsOf({ ...validEvidence, endings })).toEqual([
+  expect(listFindings({ ...validEvidence, endings })).toEqual([
     "no node gave up: node1 ended with exit code 70: two logs differ",
   ]);
 });
@@ -152,10 +152,10 @@ test("a write outage during a fault that must be invisible to clients is a viola
     ...validEvidence,
     strikes: [{ ...during, name: "chain-stop", writesGoOn: true }],
   };
-  expect(findingsOf(quiet)).toEqual([
+  expect(listFindings(quiet)).toEqual([
     "writes go on where promised: fault 1, chain-stop: no write for 20.0 s",
   ]);
-  expect(findingsOf({ ...validEvidence, strikes: [during] })).toEqual([]);
+  expect(listFindings({ ...validEvidence, strikes: [during] })).toEqual([]);
 });
 
 test("a write outage that starts during an invisible fault and outlasts it is a violation", () => {
@@ -163,13 +163,13 @@ test("a write outage that starts during an invisible fault and outlasts it is a 
   const late = increment(40, [100, 9_000], { value: 75, index: 7 });
   const operations = [...validEvidence.operations, late];
   const entries = [...validEvidence.entries, entry(7, { count: 75 })];
-  expect(findingsOf({ ...validEvidence, operations, entries, strikes: [during] })).toContain(
+  expect(listFindings({ ...validEvidence, operations, entries, strikes: [during] })).toContain(
     "writes go on where promised: fault 1, kill: no write for 9.0 s",
   );
 });
 
 test("a cluster that does not recover is a violation", () => {
-  expect(findingsOf({ ...validEvidence, stuck: "after kill: node1: recovering" })).toEqual([
+  expect(listFindings({ ...validEvidence, stuck: "after kill: node1: recovering" })).toEqual([
     "well again after each fault: after kill: node1: recovering",
   ]);
 });
@@ -178,7 +178,7 @@ test("only the first findings of a check are listed, and the rest are counted", 
   const reads = Array.from({ length: 9 }, (_, at) =>
     read(2_000 + at, [95, 99], { kind: "local-read", value: 1, index: 3 }),
   );
-  const found = findingsOf({
+  const found = listFindings({
     ...validEvidence,
     operations: [...validEvidence.operations, ...reads],
   });

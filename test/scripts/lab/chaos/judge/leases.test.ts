@@ -2,27 +2,31 @@ import { expect, test } from "vitest";
 import type { Change } from "../../../../../scripts/lab/chaos/judge/changes.ts";
 import { findLeaseViolations } from "../../../../../scripts/lab/chaos/judge/leases.ts";
 
-const gone = (...keys: readonly string[]): readonly Change[] =>
+const deletions = (...keys: readonly string[]): readonly Change[] =>
   keys.map((key) => ({ key, value: null }));
 const lease = { name: "lease 1", keys: ["a", "b"], keptUntil: 100 };
 /** @param ends for each revision: when the watch reported it, and the deleted keys */
-const broken = (ends: readonly (readonly [at: number, changes: readonly Change[]])[]) => {
+const findViolations = (ends: readonly (readonly [at: number, changes: readonly Change[]])[]) => {
   const observed = new Map(ends.map(([at, changes], nth) => [nth + 2, { at, changes }]));
   return findLeaseViolations([lease], { observed }, 200);
 };
 
 test("a lease whose keys are all deleted at once and on time passes", () => {
-  expect(broken([[100, gone("a", "b", "c")]])).toEqual([]);
+  expect(findViolations([[100, deletions("a", "b", "c")]])).toEqual([]);
 });
 
 test("a lease that expires early, in parts, or never is a violation", () => {
-  expect(broken([[90, gone("a", "b")]])).toEqual(["lease 1 ended 10 too early, at revision 2"]);
+  expect(findViolations([[90, deletions("a", "b")]])).toEqual([
+    "lease 1 ended 10 too early, at revision 2",
+  ]);
   expect(
-    broken([
-      [100, gone("a")],
-      [101, gone("b")],
+    findViolations([
+      [100, deletions("a")],
+      [101, deletions("b")],
     ]),
   ).toEqual(["the keys of lease 1 went at 2 and 3"]);
-  expect(broken([[100, gone("a")]])).toEqual(["the keys of lease 1 went at 2 and never"]);
-  expect(broken([[100, gone("c")]])).toEqual(["lease 1 never ended"]);
+  expect(findViolations([[100, deletions("a")]])).toEqual([
+    "the keys of lease 1 went at 2 and never",
+  ]);
+  expect(findViolations([[100, deletions("c")]])).toEqual(["lease 1 never ended"]);
 });

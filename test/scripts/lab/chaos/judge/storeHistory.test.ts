@@ -15,15 +15,23 @@ const held = (key: string, value: string, modRevision: number): StoredKey => ({
   modRevision,
 });
 
-type Given = Partial<Omit<Transaction, "id">> & {
+type OperationFields = Partial<Omit<Transaction, "id">> & {
   readonly at: readonly [invoked: number, returned: number];
-  /** null if there was no answer. */
+  /** The response; null if there was none. */
   readonly said: StoreOperation["output"];
 };
 
-function operation(id: string, { at: [invoked, returned], said, ...given }: Given): StoreOperation {
+function operation(
+  id: string,
+  { at: [invoked, returned], said, ...overrides }: OperationFields,
+): StoreOperation {
   const guard = { key: "k/a", modRevision: 0 };
-  return { input: { id, guard, puts: [], deletes: [], ...given }, output: said, invoked, returned };
+  return {
+    input: { id, guard, puts: [], deletes: [], ...overrides },
+    output: said,
+    invoked,
+    returned,
+  };
 }
 
 const first = operation("first", {
@@ -43,8 +51,8 @@ const reading = operation("reading", {
   said: { revision: 4, succeeded: false, held: [held("k/a", "second", 3)] },
 });
 
-/** Two writes, one of them without an answer, and one read. Revision 4 comes from somebody else. */
-const good: StoreHistory = {
+/** Two writes, one of them without a response, and one read. Revision 4 comes from somebody else. */
+const validHistory: StoreHistory = {
   prefix: "k/",
   operations: [first, second, reading],
   refused: new Set(["never"]),
@@ -55,66 +63,66 @@ const good: StoreHistory = {
   ]),
 };
 
-const answering = (to: StoreOperation, output: Partial<StoreOperation["output"]>) => ({
-  ...good,
-  operations: good.operations.map((each) =>
+const withResponse = (to: StoreOperation, output: Partial<StoreOperation["output"]>) => ({
+  ...validHistory,
+  operations: validHistory.operations.map((each) =>
     each === to && each.output !== null ? { ...each, output: { ...each.output, ...output } } : each,
   ),
 });
-const telling = (revision: number, changes: readonly Change[]) => ({
-  ...good,
-  observed: new Map([...good.observed, [revision, { at: 0, changes }]]),
+const withWatchEvents = (revision: number, changes: readonly Change[]) => ({
+  ...validHistory,
+  observed: new Map([...validHistory.observed, [revision, { at: 0, changes }]]),
 });
 
 test("a linearizable history of transactions has no violations", () => {
-  expect(findStoreViolations(good)).toEqual([]);
+  expect(findStoreViolations(validHistory)).toEqual([]);
 });
 
 test("a response older than an earlier acknowledged write is a violation", () => {
   const stale = { revision: 1, succeeded: true, held: [] };
   const wrong = findStoreViolations({
-    ...answering(reading, stale),
-    observed: new Map([...telling(1, []).observed]),
+    ...withResponse(reading, stale),
+    observed: new Map([...withWatchEvents(1, []).observed]),
   });
   expect(wrong).toEqual(["first (to 2) ended before reading (from 1) began"]);
 });
 
 test("an ignored guard is detected in responses and in writes", () => {
-  expect(findStoreViolations(answering(reading, { succeeded: true }))).toEqual([
+  expect(findStoreViolations(withResponse(reading, { succeeded: true }))).toEqual([
     "reading was told yes against its guard, at 4",
   ]);
   const blind = { ...second, input: { ...second.input, guard: { key: "k/b", modRevision: 0 } } };
-  expect(findStoreViolations({ ...good, operations: [first, blind, reading] })).toEqual([
+  expect(findStoreViolations({ ...validHistory, operations: [first, blind, reading] })).toEqual([
     expect.stringMatching(/^second left .* at 3, after /),
   ]);
 });
 
 test("a partly applied transaction is a violation", () => {
-  expect(findStoreViolations(telling(3, [put("k/a", "second")]))).toContainEqual(
+  expect(findStoreViolations(withWatchEvents(3, [put("k/a", "second")]))).toContainEqual(
     expect.stringMatching(/^second left /),
   );
 });
 
 test("a write that is duplicated, was rejected or was never requested is a violation", () => {
-  expect(findStoreViolations(telling(5, [put("k/a", "second")]))).toEqual([
+  expect(findStoreViolations(withWatchEvents(5, [put("k/a", "second")]))).toEqual([
     "second wrote 3, and 5 again",
   ]);
-  expect(findStoreViolations(telling(5, [put("k/a", "never")]))).toEqual([
+  expect(findStoreViolations(withWatchEvents(5, [put("k/a", "never")]))).toEqual([
     "never was refused for good, but wrote revision 5",
   ]);
-  expect(findStoreViolations(telling(5, [put("k/a", "who")]))).toEqual([
+  expect(findStoreViolations(withWatchEvents(5, [put("k/a", "who")]))).toEqual([
     "nobody asked for who at 5",
   ]);
-  expect(findStoreViolations(telling(5, [{ key: "k/a", value: null }]))).toEqual([
+  expect(findStoreViolations(withWatchEvents(5, [{ key: "k/a", value: null }]))).toEqual([
     "nobody asked for the deletions at 5",
   ]);
 });
 
 test("an acknowledged write that no watch reports is a violation", () => {
-  expect(findStoreViolations(telling(2, [put("counter", "1")]))).toContain(
+  expect(findStoreViolations(withWatchEvents(2, [put("counter", "1")]))).toContain(
     "first was told yes at 2: the watches say otherwise",
   );
-  expect(findStoreViolations(answering(first, { revision: 9 }))).toContain(
+  expect(findStoreViolations(withResponse(first, { revision: 9 }))).toContain(
     "no watch reported the revision that first was answered with",
   );
 });

@@ -11,8 +11,8 @@ import { faultRecord, increment, read, validEvidence } from "./history.ts";
 const timeout = { unseen: "client.timeout" };
 
 /** @returns what remains unknown about a run without violations */
-function unknownIn(given: Partial<Evidence>): readonly string[] {
-  const { findings, unknown } = judge({ ...validEvidence, ...given });
+function listUnknowns(overrides: Partial<Evidence>): readonly string[] {
+  const { findings, unknown } = judge({ ...validEvidence, ...overrides });
   expect(findings).toEqual([]);
   return unknown.map(({ check, text }) => `${check}: ${text}`);
 }
@@ -20,10 +20,10 @@ function unknownIn(given: Partial<Evidence>): readonly string[] {
 test("an unreachable node is reported as unknown, with the reason", () => {
   const [first, ...others] = validEvidence.finals;
   if (first === undefined) throw new Error("there are three");
-  expect(unknownIn({ finals: [{ node: "node1", ...timeout }, ...others] })).toEqual([
+  expect(listUnknowns({ finals: [{ node: "node1", ...timeout }, ...others] })).toEqual([
     "states equal: node1 did not report its state (client.timeout)",
   ]);
-  expect(unknownIn({ finals: [{ ...first, checkpoint: null }, ...others] })).toEqual([
+  expect(listUnknowns({ finals: [{ ...first, checkpoint: null }, ...others] })).toEqual([
     "states equal: node1: checkpoint none; node2: 4 log 0x11 state 0x22: these cannot be compared",
   ]);
 });
@@ -46,7 +46,7 @@ test("an acknowledged write may be in the part of a log that was not read", () =
     increment(9, [96, 120], { value: 44, index: 7 }),
   ];
   const why = "the log of node 3 could not be read to its end (client.timeout)";
-  expect(unknownIn({ operations, unread: [{ node: 2, ...timeout }] })).toEqual([
+  expect(listUnknowns({ operations, unread: [{ node: 2, ...timeout }] })).toEqual([
     `no acknowledged write lost: 1 of the acknowledged writes, as of entry 7 or later: ${why}`,
     `each write at most once: what entries from 7 on did: ${why}`,
     `logs equal: ${why}`,
@@ -57,11 +57,11 @@ test("an acknowledged write may be in the part of a log that was not read", () =
 test("entries after a gap in the log are reported as unchecked", () => {
   const entries = validEvidence.entries.filter(({ index }) => index !== 6);
   const gap = entries.filter(({ index }) => index !== 5);
-  const told = unknownIn({
+  const unknowns = listUnknowns({
     entries: [...gap, { ...validEvidence.entries[5], index: 6 } as (typeof entries)[number]],
     operations: validEvidence.operations.filter(({ id }) => id !== 30),
   });
-  expect(told).toEqual([
+  expect(unknowns).toEqual([
     "each write at most once: what entries from 5 on did: no node showed entry 5",
     "reads show a state there was: 2 of the reads, as of entry 5 or later: no node showed entry 5",
     "logs equal: no node showed entry 5",
@@ -80,7 +80,7 @@ test("revisions that the watches did not receive are unknown, not violations", (
   const store = { ...validEvidence.store, operations: [answered], leases: [lease] };
   expect(judge({ ...validEvidence, store }).findings).toHaveLength(2);
   const watchGap = "the watch of node2 received events up to revision 0 of 9";
-  expect(unknownIn({ store: { ...store, watchGap } })).toEqual([
+  expect(listUnknowns({ store: { ...store, watchGap } })).toEqual([
     `transactions linearizable: 1 of the transactions, after revision 0, which no watch reported: ${watchGap}`,
     `watches tell each revision once: ${watchGap}`,
     `leases keep their time, and end at once: the end of 1 of the leases, which no watch reported: ${watchGap}`,
@@ -97,7 +97,7 @@ test("delays on an overloaded machine are unknown, not violations", () => {
   expect(judge({ ...validEvidence, ...run, processor: spans(0.3) }).findings).toHaveLength(2);
   const why =
     "the machine was too busy to tell: meanwhile chaos itself waited 80 % of the time for a processor";
-  expect(unknownIn({ ...run, processor: spans(0.8) })).toEqual([
+  expect(listUnknowns({ ...run, processor: spans(0.8) })).toEqual([
     "each write at most once: what entries from 7 on did: the cluster was unhealthy at the end",
     `writes go on where promised: fault 1, kill: no write for 10.0 s; ${why}`,
     `well again after each fault: after kill: node1 does not answer; ${why}`,
@@ -106,13 +106,13 @@ test("delays on an overloaded machine are unknown, not violations", () => {
 
 test("recovery is unknown after a fault that could not be healed", () => {
   const strikes = [faultRecord({ name: "chain-stop", unhealed: "anvil did not start" })];
-  expect(unknownIn({ strikes, stuck: "after chain-stop: anvil did not start" })).toContain(
+  expect(listUnknowns({ strikes, stuck: "after chain-stop: anvil did not start" })).toContain(
     "well again after each fault: chain-stop could not be healed: anvil did not start",
   );
 });
 
 test("the mandate check is unknown if the chain is unreachable", () => {
-  expect(unknownIn({ mandates: timeout })).toEqual([
+  expect(listUnknowns({ mandates: timeout })).toEqual([
     "mandates in order on-chain: the chain could not be asked (client.timeout)",
   ]);
 });

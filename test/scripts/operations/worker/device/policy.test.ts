@@ -29,11 +29,11 @@ test.each([
 });
 
 test.each([
-  ["what can't be read", { busy: null, isOnMains: null, battery: null, celsius: null }, {}],
+  ["a missing reading", { busy: null, isOnMains: null, battery: null, celsius: null }, {}],
   ["a battery that is full enough", { isOnMains: false, battery: 50 }, { batteryMin: 50 }],
-  ["a low one that is being charged", { battery: 3 }, { batteryMin: 50 }],
-  ["an hour of its own", {}, { hours: { from: 12, to: 13 } }],
-  ["one of a night that is long", {}, { hours: { from: 22, to: 13 } }],
+  ["a low battery that is charging", { battery: 3 }, { batteryMin: 50 }],
+  ["an hour within the allowed range", {}, { hours: { from: 12, to: 13 } }],
+  ["an hour within an overnight range", {}, { hours: { from: 22, to: 13 } }],
 ])("%s is fine", (_, readings, limits) => {
   expect(nextState(free, { ...idle, ...readings }, { ...policy, ...limits }, noon)).toEqual(free);
 });
@@ -56,22 +56,22 @@ test("a load near the limit does not make the device flap", () => {
   expect(changes).toEqual([0.26]);
 });
 
-const look = fc.record({ busy: fc.double({ min: 0, max: 1, noNaN: true }), ms: fc.nat(20_000) });
+const sample = fc.record({ busy: fc.double({ min: 0, max: 1, noNaN: true }), ms: fc.nat(20_000) });
 
 test("a device is free only after a calm minute, and gives back jobs that waited too long, for any readings", () => {
   fc.assert(
-    fc.property(fc.array(look, { minLength: 1, maxLength: 60 }), (looks) => {
+    fc.property(fc.array(sample, { minLength: 1, maxLength: 60 }), (samples) => {
       let state: State = free;
       let [nowMs, busyMs, restedMs] = [0, Number.NEGATIVE_INFINITY, 0];
-      for (const { busy, ms } of looks) {
+      for (const { busy, ms } of samples) {
         nowMs += ms;
         state = nextState(state, { ...idle, busy }, policy, { nowMs, hour: 12 });
         if (busy > policy.busyMax) busyMs = nowMs;
         if (state.isFree) restedMs = nowMs;
         expect(state.isFree && nowMs - busyMs < calmMs).toBe(false);
-        const fate = chooseJobAction(state, nowMs);
-        expect(fate === "run").toBe(state.isFree);
-        if (nowMs - restedMs >= suspendMsMax + 20_000) expect(fate).toBe("giveBack");
+        const action = chooseJobAction(state, nowMs);
+        expect(action === "run").toBe(state.isFree);
+        if (nowMs - restedMs >= suspendMsMax + 20_000) expect(action).toBe("giveBack");
       }
     }),
   );
