@@ -14,7 +14,7 @@ import { useCluster } from "../support/cluster.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { readWholeNumber } from "../support/seed.ts";
 import { fillStore } from "./largestCalls/manyKeys.ts";
-import { logPauses, type Measured, watchCluster } from "./largestCalls/watched.ts";
+import { logPauses, type Measured, watchCluster } from "./largestCalls/monitor.ts";
 
 const keyCount = 100_000;
 const rowsShown = 40;

@@ -7,7 +7,7 @@ import { type Files, readFiles } from "../../node/src/files.ts";
 import { createTlsIdentity } from "../../node/src/transport/identity.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { recordingLog } from "../support/recorders.ts";
-import { createTestPki } from "./tee/development.ts";
+import { createTestPki } from "./tee/simulatedPccs.ts";
 
 const noFiles: FilePaths = {
   attestationRoot: undefined,

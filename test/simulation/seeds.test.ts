@@ -3,7 +3,7 @@ import { readWholeNumber } from "../support/seed.ts";
 import { drawScenario } from "./scenario.ts";
 import { simulate } from "./simulate.ts";
 import { reportFailure } from "./telling/report.ts";
-import { runSeeds } from "./workers/crew.ts";
+import { runSeeds } from "./workers/runSeeds.ts";
 import { describeTotals } from "./workers/totals.ts";
 
 /** `dstack-cluster sim --minutes N` is for long searches. */

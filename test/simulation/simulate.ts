@@ -12,19 +12,19 @@ import { checkLinearizable } from "../../scripts/lab/chaos/judge/linearizability
 import type { Random } from "../../scripts/lib/random.ts";
 import { type Client, createClient } from "./clients/client.ts";
 import { counterAdapter, submitTo } from "./clients/gateway.ts";
+import { createEventCounter, createSharedClientOptions } from "./clients/sharedOptions.ts";
 import { createStoreClients, type StoreClients } from "./clients/storeClients.ts";
-import { createEventCounter, createSharedClientOptions } from "./clients/surroundings.ts";
 import { injectFault } from "./faults/faults.ts";
 import { tryWithoutMinority } from "./minority.ts";
 import { letterAt } from "./names.ts";
-import { Violation } from "./oracle/violation.ts";
 import {
   checkEqualMachines,
   describeState,
   isHealthy,
   isNeeded,
   isStoppedToAvoidLoss,
-} from "./oracle/wellness.ts";
+} from "./oracle/health.ts";
+import { Violation } from "./oracle/violation.ts";
 import { clientsOutrunLinks, slowBlockMs } from "./scenario.ts";
 import type { Scenario } from "./scenarioType.ts";
 import { blankDisk } from "./world/disk.ts";

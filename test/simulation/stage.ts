@@ -3,8 +3,8 @@
 import { counterAdapter, submitTo } from "./clients/gateway.ts";
 import { handOver } from "./contract/mandates.ts";
 import { letterAt, memberAt } from "./names.ts";
+import { describeState, isHealthy } from "./oracle/health.ts";
 import { Violation } from "./oracle/violation.ts";
-import { describeState, isHealthy } from "./oracle/wellness.ts";
 import type { Process } from "./process/process.ts";
 import type { Scenario } from "./scenarioType.ts";
 import type { Transaction } from "./world/chain.ts";

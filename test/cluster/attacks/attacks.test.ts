@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, test } from "vitest";
 import { increment } from "../../support/clients.ts";
+import * as door from "./admission.ts";
 import { anotherInstance } from "./brokenEnclave.ts";
-import * as door from "./door.ts";
 import * as hosts from "./hosts.ts";
 import { type Arena, startArena } from "./kit/arena.ts";
 import * as nodes from "./nodes.ts";

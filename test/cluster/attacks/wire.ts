@@ -4,8 +4,8 @@ import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { increment } from "../../support/clients.ts";
 import type { Arena } from "./kit/arena.ts";
 import { encodeHello, openEnclaveAt } from "./kit/attacker.ts";
+import { startFakeFollower } from "./kit/fakeFollower.ts";
 import { patience } from "./kit/patience.ts";
-import { startFakeFollower } from "./kit/yesSayer.ts";
 
 export async function anotherBootKey(arena: Arena): Promise<void> {
   const leader = await arena.leader();

@@ -4,7 +4,6 @@ import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
 import { main as deployment } from "../../../scripts/commands/deployment/main.ts";
 import { membershipReader } from "../../../scripts/contracts/membership.ts";
-import { elsewhere, leftOut, type Row, row } from "./row.ts";
 import {
   call,
   chain,
@@ -21,8 +20,9 @@ import {
   soon,
   there,
   third,
-} from "./scene.ts";
-import { callDeploymentBook, image, runDoctor } from "./stories.ts";
+} from "./fixture.ts";
+import { elsewhere, leftOut, type Row, row } from "./row.ts";
+import { callDeploymentBook, image, runDoctor } from "./scenarios.ts";
 
 const replicas = "test/containers/deployments/replicas.test.ts";
 const connected = { connected: true, roundTripMs: expect.any(Number) };

@@ -6,7 +6,6 @@ import { main as verify } from "../../../scripts/commands/verify/main.ts";
 import { membershipReader } from "../../../scripts/contracts/membership.ts";
 import { guestSocket } from "../../../scripts/target/layout.ts";
 import { readRecord } from "../../../scripts/target/record.ts";
-import { elsewhere, late, type Row, row } from "./row.ts";
 import {
   call,
   chain,
@@ -24,8 +23,9 @@ import {
   soon,
   there,
   third,
-} from "./scene.ts";
-import { failover, runDoctor, withPermissions } from "./stories.ts";
+} from "./fixture.ts";
+import { elsewhere, late, type Row, row } from "./row.ts";
+import { failover, runDoctor, withPermissions } from "./scenarios.ts";
 
 const contract = () => membershipReader(chain(), cluster.deployment.contract);
 const local = () => ["--data-dir", cluster.layout.dataDir];

@@ -8,9 +8,6 @@ import { resolveAlias } from "../../../node/src/framework/alias.ts";
 import { aliases } from "../../../node/src/services/aliases.ts";
 import { canteen } from "./canteen.ts";
 import { distributedCounter } from "./distributedCounter.ts";
-import { fogCompute } from "./fogCompute.ts";
-import { lamda } from "./lamda.ts";
-import { isLate } from "./row.ts";
 import {
   call,
   getUrl,
@@ -22,8 +19,11 @@ import {
   startFixture,
   stopFixture,
   third,
-} from "./scene.ts";
-import { creator, doneJob, listen, newKey, silentWorker, withPermissions } from "./stories.ts";
+} from "./fixture.ts";
+import { fogCompute } from "./fogCompute.ts";
+import { lamda } from "./lamda.ts";
+import { isLate } from "./row.ts";
+import { creator, doneJob, listen, newKey, silentWorker, withPermissions } from "./scenarios.ts";
 import { closeAdapters } from "./unchanged.ts";
 import { veriframe } from "./veriframe.ts";
 

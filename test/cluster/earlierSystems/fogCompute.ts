@@ -5,7 +5,6 @@ import { expect } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
 import { developer } from "../../../scripts/contracts/deploymentBook.ts";
-import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
 import {
   call,
   cluster,
@@ -20,7 +19,8 @@ import {
   soon,
   there,
   third,
-} from "./scene.ts";
+} from "./fixture.ts";
+import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
 import {
   complete,
   creator,
@@ -34,7 +34,7 @@ import {
   outage,
   passSeconds,
   transact,
-} from "./stories.ts";
+} from "./scenarios.ts";
 import { getAdapterClient } from "./unchanged.ts";
 
 const tokens = (count: number) => `${BigInt(count) * ether}`;

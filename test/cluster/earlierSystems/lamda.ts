@@ -7,7 +7,6 @@ import { reputationBookAbi } from "../../../node/src/chain/abi/reputationBook.ab
 import { currentBuild } from "../../../scripts/contracts/builds/build.ts";
 import { developer } from "../../../scripts/contracts/deploymentBook.ts";
 import { reputationBookCreation } from "../../../scripts/contracts/reputationBook.ts";
-import { elsewhere, late, once, type Row, row } from "./row.ts";
 import {
   call,
   chain,
@@ -29,7 +28,8 @@ import {
   soon,
   there,
   third,
-} from "./scene.ts";
+} from "./fixture.ts";
+import { elsewhere, late, once, type Row, row } from "./row.ts";
 import {
   cid,
   creator,
@@ -44,7 +44,7 @@ import {
   runDoctor,
   silentWorker,
   upload,
-} from "./stories.ts";
+} from "./scenarios.ts";
 import { getAdapterClient, unchangedWorker } from "./unchanged.ts";
 
 /** The cluster writes nothing there before its wallet has coins. */

@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import { openAdapter } from "../../../scripts/commands/adapter/main.ts";
 import { freePort } from "../../support/processes.ts";
+import { cluster, expectEventually, getUrl, having, here, type Json, read } from "./fixture.ts";
 import { once } from "./row.ts";
-import { cluster, expectEventually, getUrl, having, here, type Json, read } from "./scene.ts";
-import { cid, description, ether, image } from "./stories.ts";
+import { cid, description, ether, image } from "./scenarios.ts";
 
 const clients = new Map<string, ReturnType<typeof openClient>>();
 

@@ -5,7 +5,6 @@ import * as Hex from "ox/Hex";
 import { expect } from "vitest";
 import { readRecord } from "../../../scripts/target/record.ts";
 import { runExample } from "../../support/example.ts";
-import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
 import {
   call,
   chain,
@@ -23,7 +22,8 @@ import {
   signed,
   soon,
   third,
-} from "./scene.ts";
+} from "./fixture.ts";
+import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
 import {
   cid,
   complete,
@@ -40,7 +40,7 @@ import {
   outage,
   paidJob,
   requireDatabase,
-} from "./stories.ts";
+} from "./scenarios.ts";
 import { getAdapterClient, renderedJob, unchangedWorker } from "./unchanged.ts";
 
 const [workers, jobs, events] = ["/api/v1/workers", "/api/v1/jobs", "/api/v1/events"];

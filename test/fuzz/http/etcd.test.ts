@@ -13,7 +13,7 @@ import { create } from "../../../node/src/stateMachine/etcd/message.ts";
 import { watchRequest } from "../../../node/src/stateMachine/etcd/schema.ts";
 import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { loneStore } from "../../support/loneStore.ts";
-import { byteMutations, mutateBytes } from "../support/harm.ts";
+import { byteMutations, mutateBytes } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
 import { arbitraryMessage, frameMessage } from "./messages.ts";
 import { retryOnTimeout, startTarget } from "./target.ts";

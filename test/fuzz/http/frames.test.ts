@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { encodeFrameHead, flags, types } from "../../../node/src/http/http2/frames.ts";
 import { literal } from "../../../node/src/http/http2/hpack.ts";
 import { loneStore } from "../../support/loneStore.ts";
-import { byteMutations, mutateBytes } from "../support/harm.ts";
+import { byteMutations, mutateBytes } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
 import { retryOnTimeout, startTarget } from "./target.ts";
 

@@ -2,9 +2,9 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runs } from "../support/runs.ts";
-import { expectDocumented, parseResponses } from "./answers.ts";
 import { sendRaw } from "./client.ts";
 import { encodeRequest, requests } from "./requests.ts";
+import { expectDocumented, parseResponses } from "./responses.ts";
 import { retryOnTimeout, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;

@@ -3,9 +3,9 @@ import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { byMax } from "../../../node/src/stateMachine/legacyCounter.ts";
 import { runs } from "../support/runs.ts";
-import { expectDocumented, parseResponses, type RawResponse } from "./answers.ts";
 import { sendRaw } from "./client.ts";
 import { encodeRequest, increments, type Request, requests, routes } from "./requests.ts";
+import { expectDocumented, parseResponses, type RawResponse } from "./responses.ts";
 import { retryOnTimeout, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;

@@ -20,7 +20,7 @@ import {
 import { decode, encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
 import { loneStore } from "../../support/loneStore.ts";
-import { byteMutations, jsonMutations, mutateBytes, mutateJson } from "../support/harm.ts";
+import { byteMutations, jsonMutations, mutateBytes, mutateJson } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
 import { arbitraryMessage, frameMessage } from "./messages.ts";
 import { retryOnTimeout, startTarget } from "./target.ts";

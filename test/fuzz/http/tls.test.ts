@@ -8,8 +8,8 @@ import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { get } from "../../../scripts/target/request.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { runs } from "../support/runs.ts";
-import { expectDocumented, parseResponses } from "./answers.ts";
 import { sendRaw } from "./client.ts";
+import { expectDocumented, parseResponses } from "./responses.ts";
 import { retryOnTimeout, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;

@@ -16,7 +16,7 @@ import {
   sealRequest,
 } from "../../../node/src/services/privacy/encapsulation.ts";
 import { startMembers } from "../../node/services/privacy/members.ts";
-import { byteMutations, mutateBytes } from "../support/harm.ts";
+import { byteMutations, mutateBytes } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
 
 const latin1 = fc

@@ -30,7 +30,7 @@ import {
   promised,
   snapshotAt,
 } from "../../node/storage/sample.ts";
-import { type ByteMutation, byteMutations, mutateBytes } from "../support/harm.ts";
+import { type ByteMutation, byteMutations, mutateBytes } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
 
 type Opened = {

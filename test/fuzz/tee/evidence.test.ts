@@ -12,9 +12,9 @@ import {
 import { readPck } from "../../../node/src/tee/quote/pck.ts";
 import { parseQuote, QuoteError } from "../../../node/src/tee/quote/quote.ts";
 import { parseEvidence } from "../../../node/src/tee/verifyBoot.ts";
-import { createRawQuote, createTestPki } from "../../node/tee/development.ts";
 import { createKeyProof } from "../../node/tee/evidence.ts";
-import { byteMutations, jsonMutations, mutateBytes, mutateJson } from "../support/harm.ts";
+import { createRawQuote, createTestPki } from "../../node/tee/simulatedPccs.ts";
+import { byteMutations, jsonMutations, mutateBytes, mutateJson } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
 
 let quote: Uint8Array;

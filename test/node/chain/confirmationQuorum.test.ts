@@ -9,7 +9,7 @@ import {
   rejectsHistoricalCalls,
   startTestProxy,
   startWorldInMandate1,
-} from "./confirming.ts";
+} from "./confirmationHelpers.ts";
 import type { World } from "./nodes.ts";
 
 test("an endpoint without old state does not stop a quorum of others from confirming", async () => {

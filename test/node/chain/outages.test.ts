@@ -9,7 +9,7 @@ import { temporaryFolder } from "../../support/folders.ts";
 import { freePort } from "../../support/processes.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import type { Tamper } from "../../support/rpcProxy.ts";
-import { startTestProxy, startTestWorld } from "./confirming.ts";
+import { startTestProxy, startTestWorld } from "./confirmationHelpers.ts";
 import { testBootKey, type World } from "./nodes.ts";
 
 const quoteHash = `0x${"9a".repeat(32)}`;

@@ -11,7 +11,7 @@ import { origin } from "../../../node/src/consensus/state/log.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { holdTimeouts } from "../../support/timeouts.ts";
-import { startFakePeer } from "./stranger.ts";
+import { startFakePeer } from "./fakePeers.ts";
 import { alice, bob, connectPeers, digest, eventually, startPeer } from "./support.ts";
 
 const confidence = (of: number): Message => ({ kind: "confidence", mandate: mandate(of) });

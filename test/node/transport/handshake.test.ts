@@ -12,7 +12,7 @@ import {
   encodeHello,
   startAliceWithBobListed,
   unreachableAddress,
-} from "./stranger.ts";
+} from "./fakePeers.ts";
 import { alice, appraisal, bob, carol, eventually, makeProof, startPeer } from "./support.ts";
 
 const confidence = encodeFrame({

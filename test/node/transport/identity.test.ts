@@ -6,7 +6,7 @@ import {
   createTlsIdentity,
   readCertificateKey,
 } from "../../../node/src/transport/identity.ts";
-import { ecdsaIdentity } from "./stranger.ts";
+import { ecdsaIdentity } from "./fakePeers.ts";
 
 test("the certificate carries the boot key and is signed with it", async () => {
   const { bootKey, certificate, privateKey } = await createBootIdentity();

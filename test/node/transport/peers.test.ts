@@ -5,7 +5,7 @@ import { ClusterError } from "../../../node/src/errors.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { freePort } from "../../support/processes.ts";
-import { connectAs, encodeHello, startFakePeer, unreachableAddress } from "./stranger.ts";
+import { connectAs, encodeHello, startFakePeer, unreachableAddress } from "./fakePeers.ts";
 import {
   alice,
   appraisal,

@@ -6,7 +6,7 @@ import { createFrameReader, splitFrame, writeFrame } from "../../../node/src/tra
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
 import { listenLocally } from "../../support/servers.ts";
 import { makeTree, membership } from "../storage/sample.ts";
-import { encodeHello } from "./stranger.ts";
+import { encodeHello } from "./fakePeers.ts";
 import { alice, bob, cluster, connectPeers, eventually, makeProof, startPeer } from "./support.ts";
 
 const beginning = hash("1".repeat(64));

@@ -12,7 +12,7 @@ import {
   encodeHello,
   startAliceWithBobListed,
   unreachableAddress,
-} from "./stranger.ts";
+} from "./fakePeers.ts";
 import { alice, bob, eventually, makeProof, startPeer } from "./support.ts";
 
 test("a client without a certificate is refused", async () => {

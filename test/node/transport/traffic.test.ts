@@ -5,7 +5,7 @@ import { createMetrics } from "../../../node/src/telemetry/metrics.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { createTraffic } from "../../../node/src/transport/traffic.ts";
 import { patienceMs } from "../../support/patience.ts";
-import { connectAs, encodeHello, unreachableAddress } from "./stranger.ts";
+import { connectAs, encodeHello, unreachableAddress } from "./fakePeers.ts";
 import {
   alice,
   bob,

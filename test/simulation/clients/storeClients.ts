@@ -40,7 +40,7 @@ import { hasMadeUpLog } from "../world/host.ts";
 import { every, type World } from "../world/world.ts";
 import { type Client, createClient, type NextCall } from "./client.ts";
 import { listCallableSites, type ServiceAdapter, submitTo } from "./gateway.ts";
-import { createEventCounter, createSharedClientOptions } from "./surroundings.ts";
+import { createEventCounter, createSharedClientOptions } from "./sharedOptions.ts";
 
 export type StoreClients = {
   readonly clients: readonly Client[];

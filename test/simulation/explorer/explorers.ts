@@ -1,5 +1,5 @@
 /** Explores schedules in separate processes. */
-import { createProcessRunner } from "../workers/apart.ts";
+import { createProcessRunner } from "../workers/processRunner.ts";
 import type { ExplorationResult, ExplorationTask } from "./errand.ts";
 
 /** @throws Error with the process's output if the schedule cannot be played */

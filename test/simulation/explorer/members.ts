@@ -11,9 +11,9 @@ import {
   type Machine,
 } from "./cluster.ts";
 import { publish } from "./contract.ts";
+import { type Heard, waitFor } from "./conversations.ts";
 import { advanceTime, applyInput, catchUp, stall, suspectAfterMs } from "./machine.ts";
 import type { Option } from "./option.ts";
-import { type Heard, waitFor } from "./talk.ts";
 
 export function* memberOptions(cluster: Cluster, at: number): Generator<Option> {
   const { replica, unwritten, site, boot } = cluster.machines[at] as Machine;

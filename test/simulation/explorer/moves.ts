@@ -2,11 +2,11 @@
 import { Violation } from "../oracle/violation.ts";
 import { type Cluster, createDraft, formatBootName, type Machine } from "./cluster.ts";
 import { contractOptions } from "./contract.ts";
+import { connect, deliverAll, isGossip } from "./conversations.ts";
 import { endpointOptions, hostOptions } from "./hosts.ts";
 import { advanceTime, suspectAfterMs } from "./machine.ts";
 import { memberOptions } from "./members.ts";
 import { type Bounds, everything, type Option } from "./option.ts";
-import { connect, deliverAll, isGossip } from "./talk.ts";
 
 export type Move = Pick<Option, "text" | "costs"> & { readonly after: Cluster | Violation };
 

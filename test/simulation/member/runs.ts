@@ -2,7 +2,7 @@
 import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
-import { searchFlags } from "../workers/apart.ts";
+import { searchFlags } from "../workers/processRunner.ts";
 import { type CoveredEvent, events } from "./coverage.ts";
 
 export type Run = {

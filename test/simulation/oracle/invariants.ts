@@ -17,11 +17,11 @@ import { positionAt } from "../../../node/src/consensus/state/log.ts";
 import { asLeader, type Replica, type Step } from "../../../node/src/consensus/state/replica.ts";
 import type { Process, ProcessObserver } from "../process/process.ts";
 import { hashAt } from "../world/disk.ts";
+import { type CheckpointChecker, createCheckpointChecker } from "./checkpointChecker.ts";
 import { type Committed, checkCommitted, checkHolds } from "./committed.ts";
-import { createQuorumChecker, type QuorumChecker } from "./electorate.ts";
 import { createLineage, type Lineage, type RosterAt } from "./lineage.ts";
+import { createQuorumChecker, type QuorumChecker } from "./quorumChecker.ts";
 import { Violation } from "./violation.ts";
-import { type CheckpointChecker, createCheckpointChecker } from "./vouching.ts";
 
 export type Oracle = ProcessObserver & {
   /** For a step that the invariants ignore: learns only the entries that it wrote. */

@@ -1,5 +1,5 @@
 /** Runs the core without one rule, each time in a separate process. */
-import { createProcessRunner } from "../workers/apart.ts";
+import { createProcessRunner } from "../workers/processRunner.ts";
 import type { AttemptTask, Finding } from "./attempt.ts";
 
 /** @throws Error with the process's output if the rule cannot be switched off */

@@ -30,7 +30,6 @@ import {
   reorganisedRemoval,
   shrinkingUnderClone,
 } from "./members.ts";
-import { genesisOnSlowChain, leaderInMinority } from "./patience.ts";
 import { snapshotBeforeSuffix } from "./snapshots.ts";
 import {
   coldStartOnQuorum,
@@ -38,6 +37,7 @@ import {
   staleLeader,
   unnamedBootsInColdStart,
 } from "./stale.ts";
+import { genesisOnSlowChain, leaderInMinority } from "./timeouts.ts";
 
 export type Schedule = (set: SetStage) => void;
 

@@ -1,6 +1,6 @@
 /** The totals of many runs. */
 import type { Tally } from "../world/world.ts";
-import type { Run } from "./errand.ts";
+import type { Run } from "./seedRange.ts";
 
 export type Totals = Tally & {
   readonly runs: number;

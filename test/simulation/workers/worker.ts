@@ -1,5 +1,5 @@
 /** Runs one task, and reports each run to the parent process. */
-import { runSeedRange, type SeedRange } from "./errand.ts";
+import { runSeedRange, type SeedRange } from "./seedRange.ts";
 
 const range: SeedRange = JSON.parse(process.argv[2] ?? "null");
 // The parent process is gone, so nobody reads the reports.

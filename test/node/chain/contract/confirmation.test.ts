@@ -9,7 +9,7 @@ import {
   startTestProxy,
   startTestWorld,
   startWorldInMandate1,
-} from "../confirming.ts";
+} from "../confirmationHelpers.ts";
 
 test("with three confirmations, a mandate is confirmed from its third block on", async () => {
   const world = await startWorldInMandate1();

@@ -16,7 +16,7 @@ import {
   withColdStart,
 } from "../support.ts";
 import { createServingCluster } from "./cluster.ts";
-import { runWithContract } from "./governed.ts";
+import { runWithContract } from "./fakeContract.ts";
 
 test("3.2 members sign checkpoints again after a cold start that had no result", () => {
   const cluster = createServingCluster([a, b, c]);

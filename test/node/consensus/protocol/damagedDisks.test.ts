@@ -6,7 +6,7 @@ import type { PersistedState, Setup } from "../../../../node/src/consensus/state
 import { a, a2, a3, b, b2, c, c2 } from "../boots.ts";
 import { emptyDisk, makeRoster, makeView, propose, withColdStart } from "../support.ts";
 import { type Cluster, createServingCluster } from "./cluster.ts";
-import { runUntilServing, runWithContract } from "./governed.ts";
+import { runUntilServing, runWithContract } from "./fakeContract.ts";
 
 const view = makeView(makeRoster([a, b, c]), 1, a);
 const [idOfA, idOfB] = ["a".repeat(16), "b".repeat(16)];

@@ -12,7 +12,7 @@ import {
   withColdStart,
 } from "../support.ts";
 import { createServingCluster } from "./cluster.ts";
-import { runWithContract } from "./governed.ts";
+import { runWithContract } from "./fakeContract.ts";
 
 const roster = makeRoster([a, b, c]);
 

@@ -11,7 +11,7 @@ import { type Boot, mandate } from "../../../../node/src/consensus/state/ids.ts"
 import { a, a2, b, b2, c, d, d2, e, e2 } from "../boots.ts";
 import { findEffects, propose, withColdStart } from "../support.ts";
 import { type Cluster, createServingCluster, exchangePromises } from "./cluster.ts";
-import { runUntilServing } from "./governed.ts";
+import { runUntilServing } from "./fakeContract.ts";
 
 const ledBy = (view: ContractView, number: number, leader: Boot): ContractView => ({
   ...view,

@@ -19,7 +19,7 @@ import {
   withColdStart,
 } from "../support.ts";
 import { createCluster } from "./cluster.ts";
-import { runUntilServing, runWithContract } from "./governed.ts";
+import { runUntilServing, runWithContract } from "./fakeContract.ts";
 
 /** A2, B and C have committed a write. A1 still runs, cut off, in a higher term than theirs. */
 function withKeptProcess() {

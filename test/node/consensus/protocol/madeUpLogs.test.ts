@@ -15,7 +15,7 @@ import {
   withColdStart,
 } from "../support.ts";
 import { type Cluster, createCluster, createServingCluster } from "./cluster.ts";
-import { runUntilServing, runWithContract } from "./governed.ts";
+import { runUntilServing, runWithContract } from "./fakeContract.ts";
 
 /** Starts a boot that is cut off, and shows it a cold start of itself alone. It then writes a long log. */
 function leadAlone(cluster: Cluster, one: Boot): void {

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { a, a2, b, b2, c, c2 } from "../boots.ts";
 import { findEffects, makeRoster, makeView } from "../support.ts";
 import { createServingCluster } from "./cluster.ts";
-import { runWithContract } from "./governed.ts";
+import { runWithContract } from "./fakeContract.ts";
 
 test.each([
   { says: "a leader whose transactions are mined", paying: [a2, b2, c2] },

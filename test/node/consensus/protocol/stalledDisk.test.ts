@@ -4,7 +4,7 @@ import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import { a, b, c } from "../boots.ts";
 import { findEffects, makeRoster, makeView, propose } from "../support.ts";
 import { type Cluster, createServingCluster } from "./cluster.ts";
-import { runWithContract } from "./governed.ts";
+import { runWithContract } from "./fakeContract.ts";
 
 const all = [a, b, c];
 const first = makeView(makeRoster(all), 1, a);

@@ -6,7 +6,7 @@ import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { catchFault } from "../../../support/faults.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { recordingLog } from "../../../support/recorders.ts";
-import { createTestPki, model, type Pccs, startPccs } from "../development.ts";
+import { createTestPki, model, type Pccs, startPccs } from "../simulatedPccs.ts";
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;

@@ -4,7 +4,7 @@ import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { createCollateralHandler } from "../../../../simulator/src/pccs/collateral.ts";
 import { listenLocally } from "../../../support/servers.ts";
-import { createTestPki, model } from "../development.ts";
+import { createTestPki, model } from "../simulatedPccs.ts";
 
 const pki = await createTestPki();
 

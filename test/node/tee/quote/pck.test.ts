@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { readPck } from "../../../../node/src/tee/quote/pck.ts";
 import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
-import { createRawQuote, createTestPki } from "../development.ts";
+import { createRawQuote, createTestPki } from "../simulatedPccs.ts";
 
 const pki = await createTestPki();
 

@@ -7,7 +7,12 @@ import { type Model, readPck } from "../../../../node/src/tee/quote/pck.ts";
 import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
 import { createCollateralSource } from "../../../../scripts/operations/verify/collateral.ts";
 import type { CollateralFault } from "../../../../simulator/src/faults.ts";
-import { createRawQuote, createTestPki, model, startPccs } from "../../../node/tee/development.ts";
+import {
+  createRawQuote,
+  createTestPki,
+  model,
+  startPccs,
+} from "../../../node/tee/simulatedPccs.ts";
 import { catchFault } from "../../../support/faults.ts";
 
 const weekMs = 7 * 86_400_000;

@@ -17,7 +17,6 @@ import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operatio
 import { fundJob } from "../../../scripts/operations/jobs/book.ts";
 import { settleJob } from "../../../scripts/operations/jobs/settleJob.ts";
 import { openMarket } from "../../../scripts/operations/worker/market.ts";
-import { once } from "./row.ts";
 import {
   call,
   chain,
@@ -34,7 +33,8 @@ import {
   sendSigned,
   soon,
   there,
-} from "./scene.ts";
+} from "./fixture.ts";
+import { once } from "./row.ts";
 
 export const ether = 10n ** 18n;
 export const cid = `bafkrei${"a".repeat(52)}`;

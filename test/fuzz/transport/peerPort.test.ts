@@ -7,14 +7,14 @@ import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import type { Limits } from "../../../node/src/transport/limits.ts";
 import type { RejectionReason } from "../../../node/src/transport/rejection.ts";
-import { messages } from "../../node/transport/samples.ts";
 import {
   connectAs,
   connectTls,
   ecdsaIdentity,
   encodeHello,
   unreachableAddress,
-} from "../../node/transport/stranger.ts";
+} from "../../node/transport/fakePeers.ts";
+import { messages } from "../../node/transport/samples.ts";
 import {
   alice,
   appraisal,
@@ -23,7 +23,7 @@ import {
   makeProof,
   startPeer,
 } from "../../node/transport/support.ts";
-import { byteMutations, mutateBytes } from "../support/harm.ts";
+import { byteMutations, mutateBytes } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
 
 type Peer = Awaited<ReturnType<typeof startPeer>>;

@@ -11,8 +11,8 @@ import { letterOf } from "../names.ts";
 import type { Process } from "../process/process.ts";
 import { hashAt } from "../world/disk.ts";
 import type { Lineage } from "./lineage.ts";
+import { createValidBoots } from "./validBoots.ts";
 import { Violation } from "./violation.ts";
-import { createValidBoots } from "./voices.ts";
 
 export type QuorumChecker = {
   registered(bootKey: BootKey): void;

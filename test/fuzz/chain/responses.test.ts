@@ -17,7 +17,7 @@ import {
   jsonMutations,
   mutateBytes,
   mutateJson,
-} from "../support/harm.ts";
+} from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
 
 const callTimeoutMs = 150;

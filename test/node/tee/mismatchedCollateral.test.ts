@@ -16,7 +16,13 @@ import { temporaryFolder } from "../../support/folders.ts";
 import { patience, patienceMs } from "../../support/patience.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import { listenLocally } from "../../support/servers.ts";
-import { createRawQuote, createTestPki, model, type PccsTamper, startPccs } from "./development.ts";
+import {
+  createRawQuote,
+  createTestPki,
+  model,
+  type PccsTamper,
+  startPccs,
+} from "./simulatedPccs.ts";
 
 const hourMs = 3_600_000;
 const pki = await createTestPki();

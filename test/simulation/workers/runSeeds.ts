@@ -2,8 +2,8 @@
 import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
-import { searchFlags } from "./apart.ts";
-import type { Run, SeedRange } from "./errand.ts";
+import { searchFlags } from "./processRunner.ts";
+import type { Run, SeedRange } from "./seedRange.ts";
 import { sumRuns, type Totals } from "./totals.ts";
 
 /**
