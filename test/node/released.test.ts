@@ -36,7 +36,7 @@ import { StoredVersion } from "../../node/src/store/storedValues.ts";
 import { encodePut, openDiskMember, runSteps } from "../support/diskMember.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { loneHost, loneUrl } from "../support/loneStore.ts";
-import { storeOptions } from "../support/raising.ts";
+import { storeOptions } from "../support/storeCommands.ts";
 import { openTestJournal } from "./storage/sample.ts";
 
 type ReleasedData = { readonly commit: string; readonly count: number; readonly hasKeys: boolean };

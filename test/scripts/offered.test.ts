@@ -9,7 +9,7 @@ import { createMetrics } from "../../node/src/telemetry/metrics.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { commands } from "../../scripts/commands/table.ts";
 import { fixture } from "../node/http/fixture.ts";
-import * as offered from "../support/offered.ts";
+import * as offered from "../support/releasedInterface.ts";
 
 const findMissing = (present: readonly string[], released: string): readonly string[] =>
   released.split(" ").filter((name) => name !== "" && !present.includes(name));

@@ -22,7 +22,7 @@ import {
   openTestJournal,
   toPosition,
 } from "../node/storage/sample.ts";
-import { storeOptions } from "./raising.ts";
+import { storeOptions } from "./storeCommands.ts";
 
 /** The manifest in test/node/released is sealed with this key. */
 const sealKey = Buffer.alloc(32, 3);

@@ -16,7 +16,7 @@ import {
 import { encodeRequest } from "../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../node/src/store/steps.ts";
-import { storeOptions } from "./raising.ts";
+import { storeOptions } from "./storeCommands.ts";
 
 /** The member's URL. */
 export const loneUrl = "http://127.0.0.1:8081";

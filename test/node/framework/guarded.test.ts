@@ -19,7 +19,7 @@ import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
-import { storeOptions } from "../../support/raising.ts";
+import { storeOptions } from "../../support/storeCommands.ts";
 
 const bank = service("bank", {
   paid: table(z.number(), { guarded: true }),

@@ -5,7 +5,7 @@ import { service, table, z } from "../../../node/src/framework/service.ts";
 import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
-import { storeOptions } from "../../support/raising.ts";
+import { storeOptions } from "../../support/storeCommands.ts";
 import { createAuction } from "./auction.ts";
 
 const lot = (id: string) => ({ params: { id } });

@@ -9,8 +9,8 @@ import { createPerformer, exitInvariant, exitReplaced } from "../../../node/src/
 import { createElectionLog } from "../../../node/src/runtime/report/electionLog.ts";
 import type { ExternalEffect } from "../../../node/src/runtime/runner.ts";
 import { createReplicated } from "../../../node/src/runtime/state/replicated.ts";
-import { storeOptions, versionRaised } from "../../support/raising.ts";
 import { recordingLog } from "../../support/recorders.ts";
+import { storeOptions, versionRaised } from "../../support/storeCommands.ts";
 import { makeBoot, makeEntries, makeSetup } from "../consensus/support.ts";
 
 const signature = `0x${"1b".repeat(65)}`;

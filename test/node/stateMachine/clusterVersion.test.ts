@@ -11,7 +11,7 @@ import {
 } from "../../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { decodeOpenWrites } from "../../../node/src/store/writes.ts";
-import { requirePayload, storeOptions } from "../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../support/storeCommands.ts";
 
 const newer = () => createStateMachine(storeOptions);
 const older = () => createStateMachine({ ...storeOptions, clusterVersionMax: 1 });

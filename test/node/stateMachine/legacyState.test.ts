@@ -10,7 +10,7 @@ import {
 } from "../../../node/src/stateMachine/stateMachine.ts";
 import { versionAt } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
-import { requirePayload, storeOptions } from "../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../support/storeCommands.ts";
 
 const fromHex = (hex: string): Uint8Array => Buffer.from(hex, "hex");
 

@@ -14,7 +14,7 @@ import {
 } from "../../../node/src/stateMachine/stateMachine.ts";
 import { versionAt } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
-import { requirePayload, storeOptions } from "../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../support/storeCommands.ts";
 
 const machine = () => createStateMachine(storeOptions);
 const count = (of: StateMachine, revision = of.committed().data) =>

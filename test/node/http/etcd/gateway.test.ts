@@ -14,7 +14,7 @@ import {
 } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { loneStore } from "../../../support/loneStore.ts";
-import { storeOptions } from "../../../support/raising.ts";
+import { storeOptions } from "../../../support/storeCommands.ts";
 import { host, nextResponse, start } from "../wire.ts";
 
 type Attempt = () => ReturnType<StoreAccess["executeRequest"]>;

@@ -16,7 +16,7 @@ import { createReplicated } from "../../../../node/src/runtime/state/replicated.
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
 import { versionAt } from "../../../../node/src/store/keyspace.ts";
-import { createIncrementProposer, storeOptions } from "../../../support/raising.ts";
+import { createIncrementProposer, storeOptions } from "../../../support/storeCommands.ts";
 import { a, b, c } from "../../consensus/boots.ts";
 import {
   makeEntries,

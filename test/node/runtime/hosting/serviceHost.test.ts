@@ -14,7 +14,7 @@ import {
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
-import { storeOptions } from "../../../support/raising.ts";
+import { storeOptions } from "../../../support/storeCommands.ts";
 
 /** The number of keys in the store itself, which a command must not change before it has ended. */
 let keysWritten = (): number => 0;

@@ -16,7 +16,6 @@ import { makeSalt, sha256Bytes, sha256Chain } from "../../../../node/src/storage
 import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { stateHashFromProof } from "../../../../node/src/store/stateHash.ts";
 import { encodeWrites } from "../../../../node/src/store/writes.ts";
-import { createIncrementProposer, storeOptions } from "../../../support/raising.ts";
 import {
   cluster,
   createCheckpoint,
@@ -26,6 +25,7 @@ import {
   rosterForSlots,
   signCertificate,
 } from "../../../support/signedCheckpoints.ts";
+import { createIncrementProposer, storeOptions } from "../../../support/storeCommands.ts";
 
 const roster = rosterForSlots([0, 1, 2]);
 const log = createEntries(40);

@@ -7,7 +7,7 @@ import {
 } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { createLookup } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
-import { requirePayload, storeOptions } from "../../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../../support/storeCommands.ts";
 import { a, b, c } from "../../consensus/boots.ts";
 import {
   makeReport,

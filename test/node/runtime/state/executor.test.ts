@@ -17,7 +17,7 @@ import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
 import { visitKeys } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import type { Moment, Store } from "../../../../node/src/store/store.ts";
-import { requirePayload, storeOptions } from "../../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../../support/storeCommands.ts";
 
 const options = { ...storeOptions, makeSalt: () => toBytes("s".repeat(16)) };
 const keyCount = 5_000;

@@ -17,7 +17,7 @@ import {
 } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { encodeLatin1 } from "../../../../node/src/store/codec.ts";
-import { storeOptions } from "../../../support/raising.ts";
+import { storeOptions } from "../../../support/storeCommands.ts";
 import { a } from "../../consensus/boots.ts";
 
 type World = { readonly log: CommandEntry[]; realMs: number; term: number; rootPassword?: string };

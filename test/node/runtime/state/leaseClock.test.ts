@@ -18,7 +18,7 @@ import {
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
-import { requirePayload, storeOptions } from "../../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../../support/storeCommands.ts";
 
 const ID = 7n;
 const TTL = 10;

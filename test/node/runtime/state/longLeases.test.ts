@@ -15,7 +15,7 @@ import {
 import { encodeLatin1 } from "../../../../node/src/store/codec.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { encodeWrites } from "../../../../node/src/store/writes.ts";
-import { requirePayload, storeOptions } from "../../../support/raising.ts";
+import { requirePayload, storeOptions } from "../../../support/storeCommands.ts";
 import { a } from "../../consensus/boots.ts";
 
 function createCluster() {

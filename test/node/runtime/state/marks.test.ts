@@ -11,7 +11,7 @@ import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { stateHashFromProof } from "../../../../node/src/store/stateHash.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { encodeWrites, type Write } from "../../../../node/src/store/writes.ts";
-import { storeOptions } from "../../../support/raising.ts";
+import { storeOptions } from "../../../support/storeCommands.ts";
 
 /** Too many to hash in one turn of the event loop on any machine. */
 const keyCount = 5_000;

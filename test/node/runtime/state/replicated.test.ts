@@ -17,7 +17,7 @@ import {
   largePuts,
   storeOptions,
   versionRaised,
-} from "../../../support/raising.ts";
+} from "../../../support/storeCommands.ts";
 import { makeBoot, makeEntries, makeSetup } from "../../consensus/support.ts";
 
 const mark: Body = { kind: "mark" };

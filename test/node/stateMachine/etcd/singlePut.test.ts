@@ -23,7 +23,7 @@ import { encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
-import { storeOptions } from "../../../support/raising.ts";
+import { storeOptions } from "../../../support/storeCommands.ts";
 
 const key = toBytes("key");
 /** On both sides of each point where a length takes one more byte. */

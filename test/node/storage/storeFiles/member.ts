@@ -26,7 +26,7 @@ import { versionAt } from "../../../../node/src/store/keyspace.ts";
 import type { Steps } from "../../../../node/src/store/steps.ts";
 import { loadValues, StoredVersion } from "../../../../node/src/store/storedValues.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
-import { storeOptions } from "../../../support/raising.ts";
+import { storeOptions } from "../../../support/storeCommands.ts";
 import { makeBoot } from "../../consensus/support.ts";
 import { makeTree, membership, openTestJournal } from "../sample.ts";
 

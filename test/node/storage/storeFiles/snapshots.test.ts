@@ -7,7 +7,7 @@ import { realDisk } from "../../../../node/src/storage/disk.ts";
 import { parseManifest } from "../../../../node/src/storage/storeFiles/manifest.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { StoredVersion } from "../../../../node/src/store/storedValues.ts";
-import { storeOptions } from "../../../support/raising.ts";
+import { storeOptions } from "../../../support/storeCommands.ts";
 import { faultyDisk } from "../faultyDisk.ts";
 import { flipBit, openTestJournal } from "../sample.ts";
 import { makeDelete, makeValue, openMember, restart, run, type TestMember } from "./member.ts";

@@ -11,7 +11,6 @@ import { createStateMachine } from "../../../../node/src/stateMachine/stateMachi
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import type { SavedRoster } from "../../../../scripts/operations/receipts/roster.ts";
-import { createIncrementProposer, storeOptions } from "../../../support/raising.ts";
 import {
   addressForSlot,
   cluster,
@@ -22,6 +21,7 @@ import {
   rosterForSlots,
   signCertificate,
 } from "../../../support/signedCheckpoints.ts";
+import { createIncrementProposer, storeOptions } from "../../../support/storeCommands.ts";
 
 export const slots = [0, 1, 2, 5] as const;
 const increment = createIncrementProposer(7)(5, "order 17");
