@@ -16,11 +16,11 @@ const wasActiveBefore = {
 const none = new Uint8Array();
 
 function setUp() {
-  const log = { inFlight: 0, isReady: true, isOverloaded: false };
+  const log = { underWay: 0, isReady: true, isOverloaded: false };
   const givenUp = new Set<number>();
   const intake = createIntake({
     wallMs: () => 7,
-    uncommitted: () => log.inFlight,
+    uncommitted: () => log.underWay,
     isReady: () => log.isReady,
     isOverloaded: () => log.isOverloaded,
     isAwaited: (ticket) => !givenUp.has(ticket),
@@ -61,7 +61,7 @@ test("5.11 an overloaded leader takes 1 MB of commands a second, and all reads",
 
 test("commands are held back while more are in flight than waiting", () => {
   const { log, propose, taken } = setUp();
-  log.inFlight = 10;
+  log.underWay = 10;
   propose(9);
   expect(taken(leader)).toBe(0);
   propose(1);
@@ -91,15 +91,15 @@ test("one turn takes one batch, in the order of the calls", () => {
 test("further commands wait while two full batches are in flight", () => {
   const { log, propose, taken } = setUp();
   propose(10 * batchMax);
-  log.inFlight = 2 * batchMax;
+  log.underWay = 2 * batchMax;
   expect(taken(leader)).toBe(0);
-  log.inFlight -= 1;
+  log.underWay -= 1;
   expect(taken(leader)).toBe(batchMax);
 });
 
 test("a follower passes commands to the core to be declined, instead of holding them", () => {
   const { log, propose, taken } = setUp();
-  log.inFlight = 10 * batchMax;
+  log.underWay = 10 * batchMax;
   propose(1);
   expect(taken(follower)).toBe(1);
 });

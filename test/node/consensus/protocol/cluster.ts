@@ -41,7 +41,7 @@ export type Cluster = {
   /** Lets time pass for all, one heartbeat at a time, and delivers the messages. */
   pass(ms: number): void;
   cut(...boots: readonly Boot[]): void;
-  heal(...boots: readonly Boot[]): void;
+  mend(...boots: readonly Boot[]): void;
   /** From now on no write to this disk becomes durable, until the disk is released. */
   holdDisk(of: Boot): void;
   releaseDisk(of: Boot): void;
@@ -101,7 +101,7 @@ export function createCluster(boots: readonly Boot[], changes: Partial<Setup> = 
     cut: (...ends) => {
       for (const { bootKey } of ends) world.unreachable.add(bootKey);
     },
-    heal: (...ends) => {
+    mend: (...ends) => {
       for (const { bootKey } of ends) world.unreachable.delete(bootKey);
     },
     holdDisk: (of) => {

@@ -10,7 +10,7 @@ test("10.2 a boot with a longer log does not block a cold start that the promise
   cluster.take(a, propose(1));
   const [diskOfA, diskOfB] = [cluster.crash(a), cluster.crash(b)];
   cluster.deliver();
-  cluster.heal(c, d);
+  cluster.mend(c, d);
   cluster.start(a2, diskOfA);
   cluster.start(b2, diskOfB);
   expect(cluster.replica(a2).log.last.index).toBeGreaterThan(cluster.replica(c).log.last.index);

@@ -27,7 +27,7 @@ test("3.2 members sign checkpoints again after a cold start that had no result",
   cluster.pass(2_500);
   expect(findEffects(cluster.effects(a2), "cold-start")).not.toEqual([]);
   cluster.crash(a2);
-  cluster.heal(a);
+  cluster.mend(a);
   let view = withColdStart(makeView(makeRoster([a, b, c]), 1, a), [a2, b2, c], 2);
   cluster.show(view);
 

@@ -196,7 +196,7 @@ test("10.7 a boot that holds the cold term-start is not normal before it is comm
   cluster.cut(c2);
   cluster.pass(300);
   expect(cluster.replica(b2)).toMatchObject({ status: "recovering", log: { last: { term: 3 } } });
-  cluster.heal(c2);
+  cluster.mend(c2);
   cluster.pass(300);
   expect(cluster.replica(b2).status).toBe("normal");
 });
@@ -251,7 +251,7 @@ test("10.10 a named boot's terms are cold until it knows the cold term-start to 
   refuse(7);
   cluster.pass(200);
   expect(cluster.replica(a2).leadership).toMatchObject({ term: 8, cold: true });
-  cluster.heal(c2);
+  cluster.mend(c2);
   cluster.pass(500);
   expect(cluster.replica(a2)).toMatchObject({ status: "normal", leadership: { cold: true } });
   refuse(20);

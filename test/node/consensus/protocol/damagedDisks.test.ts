@@ -103,7 +103,7 @@ test("3.10 a member with a damaged disk rejoins by itself, and keeps its mark un
   expect(cluster.replica(b2).log.last).toEqual(cluster.replica(a).log.last);
   expect(cluster.replica(b2).damage).not.toBeNull();
 
-  cluster.heal(c);
+  cluster.mend(c);
   cluster.pass(500);
   expect(cluster.replica(b2).status).toBe("normal");
   expect(cluster.crash(b2).damage).toBeUndefined();

@@ -36,7 +36,7 @@ test("3.9 a boot whose disk holds a later term accepts nothing from an earlier t
   // B restarts. Its endpoint still shows mandate 1, whose leader can reach B.
   const disk = cluster.crash(b);
   cluster.show(makeView(roster, 1, a), a);
-  cluster.heal(a);
+  cluster.mend(a);
   cluster.start(b2, disk);
   cluster.take(a, propose(7));
   cluster.pass(2_000);
@@ -68,7 +68,7 @@ test("3.9 a write acknowledged while a cold start gathers promises survives it",
   cluster.show(before, a);
   const diskWithPromise = cluster.crash(b2);
   cluster.cut(a2);
-  cluster.heal(a, c);
+  cluster.mend(a, c);
   cluster.start(b3, diskWithPromise);
   cluster.pass(1_000);
   cluster.cut(c);
@@ -79,7 +79,7 @@ test("3.9 a write acknowledged while a cold start gathers promises survives it",
   cluster.crash(a);
 
   // C learns of the cold start. With its promise, A's second copy has those of all boots that the cold start names.
-  cluster.heal(a2, c);
+  cluster.mend(a2, c);
   cluster.show(cold);
   const all = [a2, b3, c];
   const leader = () => all.find((one) => cluster.replica(one).leadership?.stage === "active");

@@ -49,7 +49,7 @@ test("10.5 a cold start after a removal does not begin with an empty log", () =>
   cluster.crash(a);
   const diskOfC = cluster.crash(c);
   expect(diskOfC.entries).toEqual([]);
-  cluster.heal(c);
+  cluster.mend(c);
   cluster.show(without(2, 0, a, c), b);
   cluster.start(a2, emptyDisk);
   cluster.start(c2, diskOfC);

@@ -67,7 +67,7 @@ test("7.4 a boot whose key was forgotten rejoins like any other, but not through
   expect(cluster.replica(a).log.last).toEqual(log.last);
 
   cluster.take(a, { kind: "state-captured", index: commitIndex, state: new Uint8Array(1) });
-  cluster.heal(b);
+  cluster.mend(b);
   cluster.pass(100);
   expect(cluster.replica(b).status).toBe("recovering");
   cluster.pass(1_000);
@@ -79,7 +79,7 @@ test("7.5 a boot that registered, and whose name was forgotten, does not count f
   const cluster = createClusterWithForgottenBoot();
   // The old process is the only other one that can be reached. It does not know what its successors promised.
   cluster.cut(c);
-  cluster.heal(b);
+  cluster.mend(b);
   const { commitIndex, view } = cluster.replica(a);
   cluster.take(a, { kind: "state-captured", index: commitIndex, state: new Uint8Array(1) });
   for (let times = 0; times < 10 && view !== null; times += 1) {

@@ -41,7 +41,7 @@ function requestColdStartWithOldBoots() {
   // They bring back the old processes, just as A restarts. C finds too few normal boots.
   cluster.cut(d2, e2);
   cluster.start(a2, cluster.crash(a));
-  cluster.heal(d, e);
+  cluster.mend(d, e);
   cluster.forget();
   const second = ledBy(genesis, 2, c);
   cluster.show(second);
@@ -64,7 +64,7 @@ test("10.7 old boots do not become normal through a cold term-start that only th
 
   // The cold start has no result, so boots that were normal before may continue.
   cluster.cut(c, d, e);
-  cluster.heal(b, d2, e2);
+  cluster.mend(b, d2, e2);
   cluster.show(ledBy(cold, 4, b));
   cluster.pass(1_000);
   expect(cluster.replica(b).leadership?.stage).toBe("active");
@@ -74,7 +74,7 @@ test("10.7 old boots do not become normal through a cold term-start that only th
   expect(commitIndex).toBe(log.last.index);
 
   cluster.cut(b, d2, e2);
-  cluster.heal(c, d, e);
+  cluster.mend(c, d, e);
   cluster.show(ledBy(cold, 5, c));
   cluster.pass(1_000);
   expect(cluster.replica(c).leadership?.stage).not.toBe("active");
@@ -93,7 +93,7 @@ test("4.12 the promise of an old boot does not count while the entry that restor
 
   // B continues with the valid boots of D and E, and responds to a client.
   cluster.cut(c);
-  cluster.heal(b, d2, e2);
+  cluster.mend(b, d2, e2);
   const fourth = ledBy(cold, 4, b);
   cluster.show(fourth);
   cluster.pass(1_000);
@@ -109,7 +109,7 @@ test("4.12 the promise of an old boot does not count while the entry that restor
   cluster.start(b2, cluster.crash(b));
   const fifth = ledBy(fourth, 5, c);
   cluster.show(fifth);
-  cluster.heal(c, b2);
+  cluster.mend(c, b2);
   cluster.pass(300);
   for (let round = 0; round < 3; round += 1) {
     if (cluster.replica(c).leadership?.stage === "gathering") exchangePromises(cluster, c, d, e);
@@ -119,7 +119,7 @@ test("4.12 the promise of an old boot does not count while the entry that restor
   // From here on there are no faults: each member has one process, and all can reach one another.
   cluster.crash(d2);
   cluster.crash(e2);
-  cluster.heal(a2, b2, c, d, e);
+  cluster.mend(a2, b2, c, d, e);
   const leader =
     runUntilServing(cluster, fifth, [a2, b2, c, d, e], 120_000) ??
     expect.fail("expected the cluster to serve again");

@@ -54,7 +54,7 @@ test("8.9 a boot withdraws its previous boot's vote when it hears the leader, an
     findEffects(cluster.effects(b2), "cast-vote").filter(({ noConfidence }) => !noConfidence);
   cluster.pass(1_000);
   expect(withdrawn()).toEqual([]);
-  cluster.heal(b2);
+  cluster.mend(b2);
   cluster.pass(20_000);
   expect(withdrawn()).toMatchObject([{ mandate: 1 }]);
   // That vote may still have been on its way into a block.

@@ -38,7 +38,7 @@ function withKeptProcess() {
   cluster.start(a2, copied);
   cluster.pass(500);
 
-  cluster.heal(b, c);
+  cluster.mend(b, c);
   const realView = { ...restarted, mandate: mandate(3), roster: makeRoster([a2, b, c]) };
   cluster.show(realView, a2, b, c);
   cluster.pass(500);
@@ -79,7 +79,7 @@ test.for([a, b])(
 test("10.12 a process kept from before a cold start does not win an ordinary takeover", () => {
   const { cluster, truth: realView, written } = withKeptProcess();
   cluster.crash(a2);
-  cluster.heal(a);
+  cluster.mend(a);
   const view = { ...realView, mandate: mandate(10) };
   cluster.show(view);
   const live = [a, b, c];

@@ -119,7 +119,7 @@ test("4.12 a promise with the log of another cluster does not count", () => {
 
   // The host stops lying. A crashes, and the contract names B.
   cluster.crash(a);
-  cluster.heal(b, c2);
+  cluster.mend(b, c2);
   cluster.show(makeView(roster, 2, b));
   cluster.pass(3_000);
   const { leadership, log } = cluster.replica(b);

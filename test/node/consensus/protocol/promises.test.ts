@@ -192,7 +192,7 @@ test("4.6 a leader that follows a higher term steps down, and declines its waiti
   cluster.cut(b, c);
   cluster.take(a, { kind: "read", tickets: [7] });
   cluster.show(viewIn(2, b));
-  cluster.heal(b, c);
+  cluster.mend(b, c);
   cluster.take(a, receive(b, makePrepare(viewIn(2, b))));
   expect(cluster.replica(a).leadership).toBeNull();
   expect(cluster.replica(a).promised?.term).toBe(2);

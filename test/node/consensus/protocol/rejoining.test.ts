@@ -140,7 +140,7 @@ test("7.5 a rejoin is committed by a quorum without that boot", () => {
   expect(cluster.replica(c2).membership.named.has(c2.bootKey)).toBe(true);
   expect(cluster.replica(a).commitIndex).toBe(1);
   expect(cluster.replica(c2).status).toBe("recovering");
-  cluster.heal(b);
+  cluster.mend(b);
   cluster.pass(200);
   expect(cluster.replica(a).commitIndex).toBe(2);
   expect(cluster.replica(c2).status).toBe("normal");
@@ -185,7 +185,7 @@ test("7.6 a boot halts when its replacement is committed", () => {
   cluster.start(c2);
   cluster.pass(500);
   expect(cluster.replica(c2).status).toBe("normal");
-  cluster.heal(c);
+  cluster.mend(c);
   cluster.pass(200);
   expect(findEffects(cluster.effects(c), "halt")).toMatchObject([{ reason: "replaced" }]);
 });

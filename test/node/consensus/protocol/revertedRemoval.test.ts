@@ -39,7 +39,7 @@ test("3.3 removals that the chain reverts bring no old boot back", () => {
   }
 
   // A is cut off. C leads next, and responds to a client.
-  cluster.heal(c, d2, e2);
+  cluster.mend(c, d2, e2);
   cluster.show(makeView(genesis, 3, c, genesis));
   cluster.pass(1_000);
   expect(cluster.replica(c).leadership?.stage).toBe("active");
@@ -50,7 +50,7 @@ test("3.3 removals that the chain reverts bring no old boot back", () => {
 
   // C is cut off, and A leads again. It reaches the former boots of D and E.
   cluster.cut(c, d2, e2);
-  cluster.heal(a, b, d, e);
+  cluster.mend(a, b, d, e);
   cluster.show(makeView(genesis, 4, a, genesis));
   cluster.pass(1_000);
   expect(cluster.replica(a).leadership?.stage).not.toBe("active");

@@ -57,7 +57,7 @@ test("2.2 four members need three promises, not two", () => {
   cluster.deliver();
   expect(cluster.replica(a).leadership).toMatchObject({ stage: "gathering" });
   expect(asCandidate(cluster.replica(a))?.promises.size).toBe(1);
-  cluster.heal(c);
+  cluster.mend(c);
   cluster.pass(100);
   expect(cluster.replica(a).leadership?.stage).toBe("active");
 });
@@ -69,7 +69,7 @@ test("2.2 four members need three copies of an entry, not two", () => {
   cluster.pass(100);
   expect(cluster.replica(b).log.last.index).toBe(2);
   expect(cluster.replica(a).commitIndex).toBe(1);
-  cluster.heal(c);
+  cluster.mend(c);
   cluster.pass(200);
   expect(cluster.replica(a).commitIndex).toBe(2);
 });

@@ -74,7 +74,7 @@ test("6.1 a snapshot never covers uncommitted entries, and never replaces a newe
   cluster.cut(b, c);
   cluster.take(a, propose(1));
   expect(cluster.take(a, captured(2))).toEqual([]);
-  cluster.heal(b, c);
+  cluster.mend(b, c);
   cluster.pass(100);
   cluster.take(a, captured(2));
   expect(cluster.take(a, captured(1))).toEqual([]);
@@ -87,7 +87,7 @@ test("6.1 a follower that lags a little gets entries of the tail", () => {
   cluster.take(a, propose(1, 2, 3));
   cluster.deliver();
   cluster.take(a, captured(4));
-  cluster.heal(c);
+  cluster.mend(c);
   cluster.pass(200);
   expect(cluster.replica(c).commitIndex).toBe(4);
   expect(cluster.replica(c).snapshot).toBeNull();
@@ -193,7 +193,7 @@ test("6.2 a leader retains its log only for a limited time for a transfer that n
   };
   expect(logBeginsAfter(10_000)).toBe(2);
   expect(logBeginsAfter(10_000)).toBeGreaterThan(2);
-  cluster.heal(c);
+  cluster.mend(c);
   cluster.pass(1_500);
   expect(cluster.replica(c).commitIndex).toBe(cluster.replica(a).commitIndex);
 });
@@ -252,7 +252,7 @@ test("6.2 a lagging follower catches up from a snapshot in chunks", () => {
   cluster.deliver();
   cluster.take(a, captured(3));
   cluster.take(a, propose(3));
-  cluster.heal(c);
+  cluster.mend(c);
   cluster.pass(300);
   expect(findEffects(cluster.effects(c), "restore")).toMatchObject([{ snapshot: { state } }]);
   expect(cluster.replica(c).commitIndex).toBe(4);

@@ -59,7 +59,7 @@ test("3.1 a snapshot is not acknowledged before it is durable", () => {
   cluster.take(a, propose(1, 2));
   cluster.deliver();
   cluster.take(a, { kind: "state-captured", index: 3, state: Uint8Array.of(7) });
-  cluster.heal(c);
+  cluster.mend(c);
   cluster.holdDisk(c);
   const getMatchIndex = () => asLeader(cluster.replica(a))?.progress.get(c.bootKey)?.matchIndex;
   cluster.pass(100);

@@ -14,7 +14,7 @@ export const patience = { timeout: patienceMs, interval: 5 };
 type Asking = { readonly signal?: AbortSignal; readonly caller?: string | null };
 
 /**
- * @param defaultCaller the caller, unless a call names one
+ * @param by the caller, unless a call names one
  *
  * @param token the token that streams are opened with
  */

@@ -53,7 +53,7 @@ function createLeaderAndFollower(deadlineMs: () => number, quotaBytes = Number.P
     leader,
     follower,
     noted,
-    execute(route: string, body?: string) {
+    carryOut(route: string, body?: string) {
       const command = toCallCommand(route, { params: {}, query: null, body });
       const request = toRequest(rows, command, { caller: null, idempotencyKey: null });
       const position = { index, term: term(1), timeMs: 5 };
@@ -68,7 +68,7 @@ function createLeaderAndFollower(deadlineMs: () => number, quotaBytes = Number.P
 
 test("a command terminated at any point writes nothing, and later commands still run", () => {
   let ms = 0;
-  const { leader, follower, execute: carryOut } = createLeaderAndFollower(() => ms);
+  const { leader, follower, carryOut } = createLeaderAndFollower(() => ms);
   for (let at = 1; at <= 40; at += 1) {
     ms = 1 + (at % 20);
     expect(carryOut("POST /endless")).toMatchObject({ code: "command.failed" });
@@ -82,14 +82,14 @@ test("a command terminated at any point writes nothing, and later commands still
 });
 
 test("a full store is not logged or counted as a failure of the service", () => {
-  const { execute: carryOut, noted } = createLeaderAndFollower(() => 60_000, 1);
+  const { carryOut, noted } = createLeaderAndFollower(() => 60_000, 1);
   const outcomes = ["a", "b"].map((row) => carryOut("POST /row", row));
   expect(JSON.stringify(outcomes[1])).toContain("database space exceeded");
   expect(noted).toEqual([]);
 });
 
 test("a terminated command is logged with its name and duration", () => {
-  const { execute: carryOut, noted } = createLeaderAndFollower(() => 5);
+  const { carryOut, noted } = createLeaderAndFollower(() => 5);
   const reason = expect.stringMatching(/it was ended after \d+ ms: expected at most 5 ms/);
   expect(carryOut("POST /endless")).toEqual({ code: "command.failed", reason });
   const failed = { service: "rows", what: "POST /endless", reason };
@@ -97,7 +97,7 @@ test("a terminated command is logged with its name and duration", () => {
 });
 
 test("the store changes only after a command has finished, so termination cannot corrupt it", () => {
-  const { leader, execute: carryOut } = createLeaderAndFollower(() => 60_000);
+  const { leader, carryOut } = createLeaderAndFollower(() => 60_000);
   keysWritten = () => leader.store().data.keyCount;
   carryOut("POST /row", "before");
   expect(carryOut("POST /looks")).toMatchObject({ result: "200[2,1]" });

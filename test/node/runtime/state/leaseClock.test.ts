@@ -28,7 +28,7 @@ function leadingIn(inTerm: number): ServingLeader {
   return { ...boot, term: term(inTerm), mandate: inTerm as Mandate, isSelf: true };
 }
 
-/** A leader whose store has one lease, of 10 s. The clock's proposals wait until `executeProposals`. */
+/** A leader whose store has one lease, of 10 s. The clock's proposals wait until `carryOutAsked`. */
 function leader() {
   let seconds = 0;
   let index = 0;
@@ -75,22 +75,16 @@ function leader() {
     grant,
     revoke: () => sendCommand("etcd/lease-revoke", encode(leaseRevokeRequest, { ID })),
     keepAlive,
-    proposalCount: () => proposals.length,
+    asked: () => proposals.length,
     pass(more: number) {
       seconds += more;
     },
-    executeProposals: () => proposals.splice(0).forEach(execute),
+    carryOutAsked: () => proposals.splice(0).forEach(execute),
   };
 }
 
 test("a lease ends once its time is over, and not before", () => {
-  const {
-    clock,
-    keepAlive,
-    proposalCount: asked,
-    pass,
-    executeProposals: carryOutAsked,
-  } = leader();
+  const { clock, keepAlive, asked, pass, carryOutAsked } = leader();
   pass(9);
   expect(keepAlive()).toBe(TTL);
   pass(9);
@@ -104,7 +98,7 @@ test("a lease ends once its time is over, and not before", () => {
 });
 
 test("a lease survives if it is renewed before its revocation is executed", () => {
-  const { clock, keepAlive, pass, executeProposals: carryOutAsked } = leader();
+  const { clock, keepAlive, pass, carryOutAsked } = leader();
   pass(10);
   clock.sweep(leadingIn(1));
   expect(keepAlive()).toBe(TTL);
@@ -113,7 +107,7 @@ test("a lease survives if it is renewed before its revocation is executed", () =
 });
 
 test("a lost revocation is proposed again", () => {
-  const { clock, proposalCount: asked, pass } = leader();
+  const { clock, asked, pass } = leader();
   pass(10);
   for (const _ of [1, 2]) clock.sweep(leadingIn(1));
   expect(asked()).toBe(1);
@@ -123,7 +117,7 @@ test("a lost revocation is proposed again", () => {
 });
 
 test("a short lease gets its full TTL again in each new term", () => {
-  const { clock, proposalCount: asked, pass } = leader();
+  const { clock, asked, pass } = leader();
   pass(9);
   clock.sweep(leadingIn(3));
   pass(9);
@@ -135,7 +129,7 @@ test("a short lease gets its full TTL again in each new term", () => {
 });
 
 test("a lease that is granted again under the same id has its own time", () => {
-  const { clock, grant, revoke, keepAlive, pass, executeProposals: carryOutAsked } = leader();
+  const { clock, grant, revoke, keepAlive, pass, carryOutAsked } = leader();
   revoke();
   grant(600);
   pass(TTL);
