@@ -7,11 +7,15 @@ import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { readRoles } from "../../stateMachine/etcd/rights.ts";
 import { credentialLifetimeMs } from "../credentials/lifetime.ts";
+import {
+  type CertifyClient,
+  deriveAuthorityKey,
+  toCertificateSubject,
+} from "../credentials/workloads.ts";
 import { callMsMax } from "../etcd/context.ts";
 import { ensureSharedSecret } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
 import { createNonces } from "./nonces.ts";
-import { type CertifyClient, deriveAuthorityKey, toCertificateSubject } from "./workloads.ts";
 
 export type Admission = {
   /** Returns what a proof has to contain. */

@@ -11,8 +11,8 @@ import { TLSSocket } from "node:tls";
 import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
 import { isSelfAuthenticating, secretKey } from "../../stateMachine/etcd/rights.ts";
 import type { Bytes } from "../../store/bytes.ts";
-import { verifyWorkloadCertificate } from "../auth/workloads.ts";
 import { isUnexpired } from "./lifetime.ts";
+import { verifyWorkloadCertificate } from "./workloads.ts";
 
 /** @param socket any kind @returns null without a certificate that an accepted authority signed */
 export async function findCertificateUser(
