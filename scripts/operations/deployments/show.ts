@@ -79,7 +79,7 @@ function formatCommand({ entrypoint = [], command }: DeploymentView["spec"]): re
   return command.length > 0 ? [`runs: the image's entrypoint, if it has one, with ${words}`] : [];
 }
 
-/** Uses the same words as the console. */
+/** Uses the words that the web console uses. */
 export function formatReplicaState(replica: Replica, spec: DeploymentView["spec"]): string {
   const { state, exitCode } = replica;
   const label = isDone(replica, spec) ? "done" : state;

@@ -4,7 +4,7 @@ import { globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 
 /** Exceptions: terminal.ts itself, and tools that print only their own text. */
-const free = /^(?:lib\/terminal|commands\/release\/strip|build\/.*)\.ts$/;
+const free = /^(?:lib\/terminal|operations\/release\/strip|build\/.*)\.ts$/;
 
 test("scripts print only through terminal.ts", () => {
   const writers = globSync("**/*.ts", { cwd: "scripts" })
@@ -18,9 +18,9 @@ test("scripts print only through terminal.ts", () => {
 });
 
 test("a closed output pipe does not end a script early", async () => {
-  const script = 'import { say } from "./scripts/lib/terminal.ts"; let left = 9;';
+  const script = 'import { printLine } from "./scripts/lib/terminal.ts"; let left = 9;';
   const talk =
-    "const talk = () => left-- > 0 ? (say('a'), setImmediate(talk)) : (process.exitCode = 7);";
+    "const talk = () => left-- > 0 ? (printLine('a'), setImmediate(talk)) : (process.exitCode = 7);";
   const child = spawn(
     process.execPath,
     ["--input-type=module", "--eval", `${script}${talk}talk()`],

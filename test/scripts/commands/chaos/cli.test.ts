@@ -42,6 +42,6 @@ test("--docker with only unsupported faults exits with code 2", async () => {
   const { code, complaint } = await chaos("--docker", "--faults", "slow-links,resets");
   expect(code).toBe(2);
   expect(complaint).toMatch(
-    /^error: none of slow-links, resets is possible: docker's networks part/,
+    /^error: none of slow-links, resets is possible: Docker networks can only disconnect/,
   );
 });
