@@ -51,7 +51,7 @@ export type JournalHealth = { readonly ok: true } | { readonly ok: false; readon
 export type Journal = {
   readonly recovered: Recovered;
   /**
-   * Resolves once `writes` are durable (one fdatasync for all of them). Calls run in order, except for a lone snapshot.
+   * Resolves once `writes` are durable (one synchronous write for all). Calls run in order, except for a lone snapshot.
    * It is written in parallel with later writes, because it only replaces data that is already durable. While the disk
    * fails, this keeps trying, and `health` gives the reason. It never resolves early, except for a lone snapshot that a
    * later snapshot has replaced before it was written.

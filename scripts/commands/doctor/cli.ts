@@ -23,7 +23,9 @@ export function command(): Command {
     description:
       "Checks everything that a cluster depends on, and suggests a remedy for each failed check. " +
       "With a node's environment, as inside a CVM, it also checks the guest agent and the container engine.",
-    notes: "If a local cluster has a database, name it in DATABASE_URL.",
+    notes:
+      "If a local cluster has a database, name it in DATABASE_URL.\n" +
+      "For a deployment or a node, it contacts the PCCS that the nodes use. That is a public service unless PCCS_URL is set.",
     examples: [
       ["doctor", "checks the cluster in deployment/, or else the local one"],
       ["doctor --wait", "first waits until Phala Cloud's KMS sees the last change"],
