@@ -1,4 +1,5 @@
 /** `login`: signs in to a cluster's store with a wallet, and prints the token. */
+
 import type { Command } from "commander";
 import { z } from "zod";
 import { httpUrl, withSigner } from "../lib/arguments.ts";
@@ -7,6 +8,7 @@ import { openTextSigner, type SignerOptions } from "../operations/deploy/signer.
 import { findChain, findMember } from "../target/find.ts";
 import {
   type ClusterOptions,
+  requireHttpsForPin,
   rpcOption,
   withClusterOptions,
   withUrlArgument,
@@ -44,6 +46,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = withUrlArgument(login.opts<ParsedOptions>(), login.args[0]);
   const { pin = null, contract = "" } = options;
   const url = new URL("/login", await findMember(options));
+  requireHttpsForPin([url.origin], options.pin);
   const chainSigns = options.unlocked !== undefined;
   const rpc = chainSigns ? await findChain(options, signTimeoutMs) : null;
   const signer = await openTextSigner({ ...options, calldata: false }, rpc);
@@ -68,7 +71,10 @@ function requireMessageFromNode(message: string, { host, origin }: URL, contract
     message.includes(`\nURI: ${origin}\n`);
   if (!isOwn) {
     const [uri = ""] = /(?<=^URI: ).*$/m.exec(message) ?? [];
-    throw new Error(`this node calls itself ${JSON.stringify(uri)}, not ${origin}: ask it by that`);
+    throw new Error(
+      `this node calls itself ${JSON.stringify(uri)}, not ${origin}; ` +
+        "expected that URL, with --pin if its certificate is self-signed",
+    );
   }
   if (!message.toLowerCase().includes(contract)) {
     throw new Error(`${origin} belongs to another cluster than that of ${contract}`);

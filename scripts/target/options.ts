@@ -81,3 +81,12 @@ export function withUrlArgument<Options extends MemberOptions>(
   if (namedMembers(options) === undefined) return { ...options, url };
   throw new UsageError(`${url} already names the cluster: expected no --url or --cluster with it`);
 }
+
+/** Plain HTTP has no key to check, so a pin would protect nothing. @throws UsageError */
+export function requireHttpsForPin(urls: readonly string[], pin: string | undefined): void {
+  const plain = urls.find((url) => new URL(url).protocol !== "https:");
+  if (pin === undefined || plain === undefined) return;
+  throw new UsageError(
+    `--pin cannot be checked, because ${plain} does not use TLS; expected an https URL, or no --pin`,
+  );
+}

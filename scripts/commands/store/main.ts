@@ -1,4 +1,5 @@
 /** Saves a cluster's keys to a file, or restores them from one. */
+
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
 import { isDirectory, readDirectory } from "../../operations/store/directory.ts";
@@ -12,7 +13,7 @@ import { readKeys } from "../../operations/store/save.ts";
 import { createSelection, type Selection } from "../../operations/store/selection.ts";
 import { verifyAndNameFailures } from "../../operations/verify/verifyTarget.ts";
 import { findMembers } from "../../target/find.ts";
-import { type LocalOptions, namedMembers } from "../../target/options.ts";
+import { type LocalOptions, namedMembers, requireHttpsForPin } from "../../target/options.ts";
 import { localVerifyOptions } from "../shared/verifyOptions.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 
@@ -164,6 +165,7 @@ async function resolveAccess(options: Omit<StoreOptions, "task">): Promise<Acces
     throw new UsageError(`--user ${user}: expected the password in ETCDCTL_PASSWORD`);
   }
   const urls = await findMembers(options);
+  requireHttpsForPin(urls, rest.pin);
   const needsPins = namedMembers(options) === undefined && rest.pin === undefined;
   const [first, ...others] =
     needsPins && urls.some((url) => url.startsWith("https:"))

@@ -101,3 +101,13 @@ test("governance asks for the chain of a member that is not local", async () => 
     /is not known as a member of a local cluster .*: expected --rpc and --contract$/,
   );
 });
+
+test.each([
+  ["store", ["save", "-", "--token", "secret"]],
+  ["login", ["--unlocked", contract]],
+])("%s refuses --pin with a plain HTTP URL before it sends credentials", async (name, args) => {
+  const { url, paths } = await startMember();
+  const pin = `sha256//${Buffer.alloc(32).toString("base64")}`;
+  await expect(run(name, ...args, "--url", url, "--pin", pin)).rejects.toThrow("does not use TLS");
+  expect(paths.filter((path) => path !== "/health")).toEqual([]);
+});
